@@ -153,15 +153,15 @@ func (c *partitionCursor) merge(other *partitionCursor) {
 	c.follow(slices.Compact(members))
 }
 
-// isCoveredBeyond reports whether another cursor that covers the topic is at a position or beyond it. Then the reader
-// gets the event from that cursor, or already has it.
-func (c *partitionCursor) isCoveredBeyond(topic string, position uint64) bool {
+// isCoveredBeyond reports whether the subscriber gets a topic's events between two positions from another cursor, or
+// already has them. A cursor that has reached the first goes on to the last; a removed selector must have passed both.
+func (c *partitionCursor) isCoveredBeyond(topic string, position, last uint64) bool {
 	for _, other := range c.reader.cursors {
 		if other != c && other.partition == c.partition && other.start == nil && other.position >= position && other.Covers(topic) {
 			return true
 		}
 	}
-	return c.reader.removed.passed(c, topic, position)
+	return c.reader.removed.passed(c, topic, last)
 }
 
 // next returns the position of the partition's next cursor, 0 if there is none. This cursor stops there, and the two

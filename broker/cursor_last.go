@@ -9,6 +9,10 @@ import (
 // isLimited reports whether the cursor has yet to pass events that a start of -N may skip.
 func (c *partitionCursor) isLimited() bool { return c.limits.last > 0 && c.position < c.limits.began }
 
+// isStarting reports whether the cursor's start still suppresses gaps. A feed must not serve it then: the feed may have
+// expired events, and the gap after them would count as one from before the start.
+func (c *partitionCursor) isStarting() bool { return c.position < c.limits.began && c.hasPattern() }
+
 // limitsTopic reports whether one of the cursor's selectors that started at -N matches a topic.
 func (c *partitionCursor) limitsTopic(topic string) bool {
 	r := c.reader

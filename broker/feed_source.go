@@ -120,7 +120,7 @@ func (p *Partition) answerAbout(selector string, from uint64) feed.Answer {
 	if t != nil {
 		newest = max(t.LastPosition, t.LostUpTo())
 	}
-	if newest > from {
+	if newest = max(newest, p.lostQuorum); newest > from { // only a replica reports the gap of a lost quorum
 		return feed.Answer{Since: from}
 	}
 	a := feed.Answer{Since: newest, Counted: true}

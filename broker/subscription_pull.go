@@ -170,7 +170,7 @@ func (c *partitionCursor) pull(b *page) (end bool, err error) {
 // give adds an event, unless the reader already has it.
 func (c *partitionCursor) give(e *Record, b *page) {
 	c.position = e.Position
-	if c.isCoveredBeyond(e.Topic, e.Position) {
+	if c.isCoveredBeyond(e.Topic, e.Position, e.Position) {
 		return
 	}
 	r := c.reader
@@ -195,7 +195,7 @@ func (c *partitionCursor) give(e *Record, b *page) {
 // where an event follows.
 func (c *partitionCursor) giveGap(gaps []partitionGap, upTo uint64, b *page) error {
 	g := gaps[0]
-	if c.wasLostBefore(g) || c.isCoveredBeyond(g.name, g.at) {
+	if c.wasLostBefore(g) || c.isCoveredBeyond(g.name, g.at, g.until) {
 		return nil
 	}
 	r := c.reader
