@@ -118,6 +118,7 @@ func (t *readRoute) open(r *httpconn.Request, who *auth.Principal, err error) {
 }
 
 func (t *readRoute) Refuse(r *httpconn.Request, err error) {
+	t.record(r, err)
 	if !socket.Refuse(t.worker.hub, t.Endpoint, r, err) {
 		t.worker.server.refuse(r.Writer(), r.Request, r.Principal, err)
 		r.Respond()

@@ -25,10 +25,11 @@ func (s *Server) routeTable() api.Routes {
 		{Path: "/debug/{what}", AdminTopic: "$cluster", Methods: api.OnGet(o.Debug)},
 		{Path: "/debug/pprof/", AdminTopic: "$cluster", Methods: api.OnGet(o.Debug)},
 		{Path: "/debug/pprof/{profile}", AdminTopic: "$cluster", Methods: api.OnGet(o.Debug)},
-		{Path: "/v1/events", Read: true, Methods: map[string]api.Handler{http.MethodGet: s.readEvents, http.MethodPost: s.publishing.PublishBatch}},
-		{Path: "/v1/topics/{topic}/events", Read: true, Methods: map[string]api.Handler{http.MethodGet: s.readEvents, http.MethodPost: s.publishing.Publish}},
-		{Path: "/v1/topics/{topic}/end", Methods: api.On(http.MethodPost, s.publishing.End(o.Broker))},
-		{Path: "/v1/tickets", Methods: api.On(http.MethodPost, s.identifier.CreateTicket)},
+		{Path: "/v1/events", Read: true, Operation: protocol.OperationPublish, Methods: map[string]api.Handler{http.MethodGet: s.readEvents, http.MethodPost: s.publishing.PublishBatch}},
+		{Path: "/v1/topics/{topic}/events", Read: true, Operation: protocol.OperationPublish, Methods: map[string]api.Handler{http.MethodGet: s.readEvents, http.MethodPost: s.publishing.Publish}},
+		{Path: "/v1/topics/{topic}/end", Operation: protocol.OperationPublish, Methods: api.On(http.MethodPost, s.publishing.End(o.Broker))},
+		{Path: "/v1/tickets", Operation: protocol.OperationConnect, Methods: api.On(http.MethodPost, s.identifier.CreateTicket)},
+		{Path: "/v1/rejections", AdminTopic: "$cluster", Methods: api.On(http.MethodGet, s.listRejections)},
 		{Path: "/v1/cluster/restore", AdminTopic: "$cluster", Methods: api.On(http.MethodPost, s.publishing.Restore)},
 	}, clientsAPI{o.Clients}.routes(), api.PresenceRoutes(o.Presence), api.TopicRoutes(cmp.Or[api.Topics](o.Topics, o.Broker)), api.ClusterRoutes(o.Cluster), api.PolicyRoutes(o.Policies), api.WebhookRoutes(o.Webhooks, s.rights.CheckSend),
 		api.RevocationRoutes(o.Revocations), s.compressor.Routes(append(api.StaticRoutes(), api.DocsRoutes(o.Docs)...)), s.addedRoutes())
@@ -63,6 +64,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		api.WriteProblem(t, protocol.Internal.Errorf("internal error; see the node's log"))
 	}()
 	if err := s.dispatch(t, r); err != nil {
+		s.recordRequest(r, t.who, "", err)
 		api.DropBody(w, r)
 		s.refuse(t, r, nil, err)
 	}
@@ -85,7 +87,7 @@ func (s *Server) refuse(w http.ResponseWriter, r *http.Request, who *auth.Princi
 	api.WriteProblem(w, err)
 }
 
-func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
+func (s *Server) dispatch(w *tracker, r *http.Request) error {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	if s.draining.Err() != nil {
 		w.Header().Set("Connection", "close") // so that the client connects to another node
@@ -117,17 +119,14 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Allow", route.Allow())
 		return protocol.MethodNotAllowed.Errorf("%s does not support %s; it supports %s", protocol.Quote(r.URL.Path), protocol.Quote(r.Method), route.Allow())
 	}
-	r, err := s.identifier.Authorize(r, route)
-	if err != nil {
-		return err
-	}
-	return h(w, r)
+	return s.serveAuthorized(w, r, route, h)
 }
 
 // tracker is a ResponseWriter that remembers whether the answer has begun.
 type tracker struct {
 	http.ResponseWriter
 	written bool
+	who     *auth.Principal // the client, once it is authorized
 }
 
 // WriteHeader also sets the write deadline. Otherwise the deadline of the previous

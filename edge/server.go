@@ -58,6 +58,9 @@ type Options struct {
 	Revocations api.Revocations // nil: 404
 	Topics      api.Topics      // serves /v1/topics; nil means Broker
 
+	// Rejections gathers [Server.Rejections] from all nodes. If it is nil, only this server's are listed.
+	Rejections func(context.Context) (protocol.RejectionList, error)
+
 	// Secret returns the secret by which all nodes of the cluster encrypt tickets. It is
 	// empty while the node does not know it. If Secret is nil, tickets are valid only for
 	// this process.

@@ -32,6 +32,9 @@ func readBody(w http.ResponseWriter, r *http.Request, limit int) ([]byte, error)
 			return b, nil
 		}
 		if err != nil {
+			if guarded, ok := r.Body.(interface{ Unread([]byte) }); ok {
+				guarded.Unread(b) // the router may run the handler again
+			}
 			return nil, bodyError(err, limit)
 		}
 		if len(b) == cap(b) {

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/pushd/pushd/protocol"
 )
 
 // Handler answers a request. If it returns an error, it has written nothing.
@@ -23,6 +25,9 @@ type Route struct {
 	AdminTopic string   // clients need the right admin to this system topic; "": the handler checks their rights
 	Guests     bool     // the handler also serves clients without a credential, if some topics are public
 	deleteKeys []string // parameters that identify what DELETE removes
+
+	// Operation is what a POST does, for the list of rejections; "": they are not listed.
+	Operation protocol.Operation
 }
 
 // NewRoutes makes a table of routes.

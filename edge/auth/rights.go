@@ -209,6 +209,15 @@ func errorDetail(err error) string {
 // IsRevoked reports whether the principal's key was removed or its token revoked.
 func (p *Principal) IsRevoked() bool { return p.Key.isRemoved() || p.IsTokenRevoked() }
 
+// IsCurrent reports whether the principal's credential would identify it again now.
+func (p *Principal) IsCurrent(now time.Time) bool {
+	if p.Key.isRemoved() || p.Expired(now) || p.IsAPIKey() && !p.Expires.IsZero() && !now.Before(p.Expires) {
+		return false
+	}
+	_, err := p.auth.unlessRevoked(p)
+	return err == nil
+}
+
 // IsReplaced reports whether the key is still there, but with other rights.
 func (p *Principal) IsReplaced() bool { return p.Key.replaced.Load() }
 

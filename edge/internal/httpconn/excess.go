@@ -5,7 +5,9 @@ import (
 
 	"github.com/pushd/pushd/edge/http1"
 	"github.com/pushd/pushd/edge/internal/loop"
+	"github.com/pushd/pushd/edge/internal/metrics"
 	"github.com/pushd/pushd/edge/limits"
+	"github.com/pushd/pushd/protocol"
 )
 
 // addExcess records a connection beyond a limit. It evicts the oldest instead of the new
@@ -43,6 +45,8 @@ func (c *Conn) consumeExcess(b []byte) int {
 	case err == nil && limit == limits.Connections && s.IsProbe(r) && !http1.HasBody(r):
 		c.newExchange(r).startHandler(r)
 	default:
+		attempt := metrics.Attempt{Operation: protocol.OperationConnect, Transport: protocol.TransportHTTP}
+		s.Metrics.Rejections.Add(attempt, s.Limiter.Refusal(limit))
 		c.refuseHead(s.Limiter.Refusal(limit))
 	}
 	return len(b)

@@ -1,4 +1,4 @@
-// Package metrics holds the counters that the layers of the edge share.
+// Package metrics holds the counters and the list of rejections that the layers of the edge share.
 package metrics
 
 import (
@@ -24,6 +24,8 @@ type Counters struct {
 	Delivered Labeled // events and gaps, by encoding
 	Closes    Labeled // see Closed
 	Refusals  Labeled // see Refused
+
+	Rejections Rejections
 }
 
 // Closed counts a WebSocket close code that the node sends.

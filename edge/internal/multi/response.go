@@ -9,6 +9,7 @@ import (
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/session"
 	"github.com/pushd/pushd/edge/internal/sse"
+	"github.com/pushd/pushd/edge/query"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -45,8 +46,8 @@ func Serve(h *session.Hub, r *httpconn.Request) {
 	s.session.ExpireAfter(q.wait)
 	for i := 0; i < len(q.reads) && s.session.Active(); i++ {
 		id := new(uint64(i + 1))
-		if err := s.subscribe(id, q.reads[i]); err != nil {
-			s.Subscribed(session.Subscribed{ID: id}, err)
+		if read, err := s.subscribe(id, q.reads[i]); err != nil {
+			s.Subscribed(session.Subscribed{ID: id, Query: read}, err)
 		}
 	}
 }
@@ -66,10 +67,10 @@ func (s *response) begin(r *httpconn.Request) {
 	c.Send(w.Bytes())
 }
 
-func (s *response) subscribe(id *uint64, text string) error {
+func (s *response) subscribe(id *uint64, text string) (*query.Query, error) {
 	q, err := parseRead(text)
 	if err != nil {
-		return err
+		return new(query.Query), err
 	}
 	mode := session.Wait
 	if s.sse {
@@ -79,7 +80,7 @@ func (s *response) subscribe(id *uint64, text string) error {
 	if err == nil {
 		s.session.Subscribe(permit, id)
 	}
-	return err
+	return q, err
 }
 
 func (s *response) Session() *session.Session { return &s.session }
@@ -128,6 +129,7 @@ func (s *response) Subscribed(sub session.Subscribed, err error) {
 	}
 	if err != nil {
 		s.session.Hub().Metrics.Refused(api.ErrorOf(err).Code)
+		s.session.RejectRead(sub.Query.Selectors, err)
 		s.Failed(sub.ID, nil, err)
 		return
 	}

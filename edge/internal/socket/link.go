@@ -80,6 +80,7 @@ func (s link) Subscribed(sub session.Subscribed, err error) {
 	n := Notice{Kind: Subscribed, ID: sub.ID, Topics: sub.Query.Selectors, Subscription: sub, Err: err}
 	switch {
 	case s.phase == open:
+		s.session.RejectRead(n.Topics, err)
 		s.numbered = s.numbered || err == nil && s.session.Only() == nil
 		s.notify(n)
 		s.finish()
@@ -91,6 +92,7 @@ func (s link) Subscribed(sub session.Subscribed, err error) {
 }
 
 func (s link) Failed(id *uint64, topics []protocol.Selector, err error) {
+	s.session.RejectRead(topics, err)
 	s.notify(Notice{Kind: Failed, ID: id, Topics: topics, Err: err})
 }
 

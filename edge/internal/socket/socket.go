@@ -88,17 +88,20 @@ func (s *Socket) Publish(id *uint64, p protocol.Publish) (done bool) {
 		return false
 	}
 	if err := s.session.AuthorizePublish(&p); err != nil {
+		s.session.Reject(protocol.OperationPublish, p.Event.Topic, err)
 		s.notify(Notice{Kind: Published, ID: id, Err: err})
 		return true
 	}
-	size := len(p.Event.Data)
+	size, topic := len(p.Event.Data), p.Event.Topic
 	w.publishes++
 	w.publishBytes += size
 	w.outbox.Add(p, func(r *broker.Result) {
-		w.publishes--
-		w.publishBytes -= size
+		s.work.publishes--
+		s.work.publishBytes -= size
 		if r.Err == nil {
 			s.session.Hub().Metrics.Published.Add(1)
+		} else if s.phase == open {
+			s.session.Reject(protocol.OperationPublish, topic, r.Err)
 		}
 		s.notify(Notice{Kind: Published, ID: id, Receipt: &r.Published, Err: r.Err})
 	})

@@ -1,0 +1,73 @@
+package edge
+
+import (
+	"cmp"
+	"net/http"
+
+	"github.com/pushd/pushd/edge/api"
+	"github.com/pushd/pushd/edge/auth"
+	"github.com/pushd/pushd/edge/internal/httpconn"
+	"github.com/pushd/pushd/edge/internal/metrics"
+	"github.com/pushd/pushd/edge/limits"
+	"github.com/pushd/pushd/edge/query"
+	"github.com/pushd/pushd/protocol"
+)
+
+// Rejections returns the recent rejections of this node, newest first. node is its name.
+func (s *Server) Rejections(node string) []protocol.Rejection { return s.metrics.Rejections.List(node) }
+
+// listRejections serves GET /v1/rejections.
+func (s *Server) listRejections(w http.ResponseWriter, r *http.Request) error {
+	if s.options.Rejections == nil {
+		return api.WriteJSON(w, http.StatusOK, protocol.RejectionList{Rejections: s.Rejections("")})
+	}
+	list, err := s.options.Rejections(r.Context())
+	return api.WriteAnswer(w, list, err)
+}
+
+// recordRequest records the rejection of a request that a handler serves, or of one event in it.
+// who is nil if the client was not identified, and an empty topic means that of the path.
+func (s *Server) recordRequest(r *http.Request, who *auth.Principal, topic string, err error) {
+	route := s.routes.Find(r)
+	if route == nil || route.Operation == "" || r.Method != http.MethodPost {
+		return
+	}
+	s.metrics.Rejections.Add(metrics.Attempt{
+		Operation: route.Operation, Transport: protocol.TransportHTTP, Topic: cmp.Or(topic, r.PathValue("topic")), Sub: subjectOf(who),
+		Addr: cmp.Or(s.identifier.Logins.Address(limits.ClientOf(r.Context()), r), limits.AddrOf(remoteAddr(r))),
+	}, api.ErrorOf(err))
+}
+
+// record records the rejection of a request that a loop serves.
+func (t *readRoute) record(r *httpconn.Request, err error) {
+	s, conn, e := t.worker.server, r.Conn.Raw(), api.ErrorOf(err)
+	a := metrics.Attempt{
+		Operation: protocol.OperationSubscribe, Transport: protocol.TransportHTTP, Topic: r.PathValue("topic"), Sub: subjectOf(r.Principal),
+		Addr: cmp.Or(s.identifier.Logins.Address(conn.Client, r.Request), limits.AddrOf(conn.Addr())),
+	}
+	q, invalid := query.ParseRead(r.Request)
+	if invalid == nil && !t.onlySockets {
+		a.Topic = metrics.Culprit(q.Selectors, e)
+	}
+	switch format, _ := query.PickFormat(r.Header.Values("Accept")); {
+	case r.Method == http.MethodPost:
+		a.Operation = protocol.OperationPublish
+	case query.WantsUpgrade(r.Request) || r.Header.Get("Sec-WebSocket-Key") != "":
+		a.Transport = protocol.TransportWebSocket
+		if identified := r.Principal != nil || s.options.Auth == nil; a.Topic == "" || !identified {
+			a.Operation = protocol.OperationConnect
+		}
+	case format == query.SSE:
+		a.Transport = protocol.TransportSSE
+	case invalid == nil && q.Wait > 0:
+		a.Transport = protocol.TransportLongPoll
+	}
+	s.metrics.Rejections.Add(a, e)
+}
+
+func subjectOf(who *auth.Principal) string {
+	if who == nil {
+		return ""
+	}
+	return who.Subject
+}
