@@ -1,0 +1,30 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/pushd/pushd/protocol"
+)
+
+// methodRejections returns the asked node's recent rejections; JSON. Nodes without it count as missing.
+const methodRejections uint8 = 236
+
+// rejections gathers the recent rejections of all nodes.
+func (n *Node) rejections(ctx context.Context) (list protocol.RejectionList, err error) {
+	answers := map[string][]protocol.Rejection{n.cfg.NodeName: n.edge.Rejections(n.cfg.NodeName)}
+	list.Missing, err = askEach(ctx, n, n.gossip.Nodes(), methodRejections, nil, answers)
+	list.Rejections = []protocol.Rejection{}
+	for _, part := range answers {
+		list.Rejections = append(list.Rejections, part...)
+	}
+	slices.SortStableFunc(list.Rejections, func(a, b protocol.Rejection) int {
+		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Node, b.Node))
+	})
+	return list, err
+}
+
+func (n *Node) serveRejections(context.Context, string, []byte) ([]byte, error) {
+	return marshalFrom(n, n.edge.Rejections(n.cfg.NodeName))
+}
