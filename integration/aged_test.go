@@ -18,7 +18,8 @@ import (
 // An aged cluster has the history that a new one lacks: thousands of catalog changes on both sides of a catalog
 // snapshot, partition snapshots, an expired and a compacted segment, policies above and below the defaults, a deleted
 // policy, a deleted topic, and webhooks with a backlog and pending retries. It is built through the HTTP API with
-// default settings, so the program of any release can be aged.
+// default settings, so the program of any release can be aged. Releases that have them add senders, topic ends,
+// revocations, webhook owners and a split.
 
 // aged records what an aged cluster must still hold.
 type aged struct {
@@ -26,6 +27,13 @@ type aged struct {
 	Backlogs  map[string]string  `json:"backlogs"`  // ids of paused webhooks, by topic
 	Responses map[string]any     `json:"responses"` // by request
 	Cursor    string             `json:"cursor"`    // of aged.users.*, before the last event of each topic
+
+	Restored map[string]any    `json:"restored,omitempty"` // responses that a restored backup gives too, by request
+	Ended    []string          `json:"ended,omitempty"`    // topics
+	Owners   map[string]string `json:"owners,omitempty"`   // by webhook id
+	Purged   string            `json:"purged,omitempty"`   // a request with a cursor of a purged topic
+
+	senderToken string // has a sub; for nodes with authentication
 }
 
 // offsets is an inclusive range. The payload of each event starts with its offset.
@@ -38,11 +46,17 @@ const (
 	agedUsers     = 24
 )
 
-// age gives a running cluster a history.
-func age(t *testing.T, nodes []*process) *aged {
+func newAged() *aged {
+	return &aged{Kept: map[string]offsets{}, Backlogs: map[string]string{}, Responses: map[string]any{}, Restored: map[string]any{}, Owners: map[string]string{}}
+}
+
+// age gives the running cluster of a release a history.
+func (a *aged) age(t *testing.T, release string, nodes []*process) {
 	t.Helper()
 	p := nodes[0]
-	a := &aged{Kept: map[string]offsets{}, Backlogs: map[string]string{}, Responses: map[string]any{}}
+	if hasApplications(release) {
+		a.storeApplications(p, "snapshot")
+	}
 	p.put("/v1/policies/aged.**", `{`+century+`}`)
 	p.put("/v1/policies/aged.pardoned", `{"max_age":"1s","max_events":3}`)
 	churnCatalog(t, nodes)
@@ -75,6 +89,11 @@ func age(t *testing.T, nodes []*process) *aged {
 		q.waitAgedFiles()
 	}
 	a.Cursor = p.newest("topic=aged.users.*&limit=1000").Cursor
+	if hasApplications(release) {
+		p.beginSplit(agedPartitions)
+		p.waitSplit(agedPartitions)
+		a.storeApplications(p, "log")
+	}
 	for topic := range a.Kept { // these are in the log only
 		if a.Backlogs[topic] == "" {
 			a.publish(p, topic, 1, 0)
@@ -86,7 +105,9 @@ func age(t *testing.T, nodes []*process) *aged {
 	for _, request := range []string{"/v1/policies", eventsOf("aged.short", "earliest")} {
 		a.Responses[request] = p.answer(request)
 	}
-	return a
+	for request := range a.Restored {
+		a.Restored[request] = p.answer(request)
+	}
 }
 
 // churnCatalog changes the catalog until every node has a snapshot of it, and then adds a long log.
@@ -201,6 +222,8 @@ func (a *aged) wantWhole(nodes []*process, r *receiver) {
 		for request, want := range a.Responses {
 			wantKept(t, p.name+": "+request, want, p.answer(request))
 		}
+		a.wantApplications(p)
+		a.wantPurgedGap(p)
 		page := p.newest("topic=aged.users.*&after=" + a.Cursor)
 		if old := slices.ContainsFunc(page.Events, func(e wire.Envelope) bool { return e.Offset != 4 }); old || len(page.Events) != agedUsers || len(page.Gaps) > 0 {
 			t.Errorf("%s: got %v and gaps %v after the old cursor, want offset 4 of %d topics", p.name, rangesOf(p, page.Events), page.Gaps, agedUsers)

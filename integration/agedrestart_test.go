@@ -28,12 +28,8 @@ func TestAnAgedClusterIsUpgradedAndRestarted(t *testing.T) {
 	}
 	for _, release := range append([]string{"current"}, releases...) {
 		t.Run(release, func(t *testing.T) {
-			program := binary
-			if release != "current" {
-				program = buildCommit(t, release)
-			}
-			nodes := startRelease(t, program)
-			history := age(t, nodes)
+			nodes, history := startRelease(t, release, ""), newAged()
+			history.age(t, release, nodes)
 			traffic := startTraffic(t, nodes)
 			for _, p := range nodes {
 				p.stop()
@@ -125,7 +121,7 @@ func (f *traffic) advance() {
 func (f *traffic) wantDelivered() {
 	published := f.load.stop()
 	f.subscribers.want(published)
-	f.endpoint.wantAll(f.nodes[0], f.webhook, published, f.steps*partitions*settledWindow, true)
+	f.endpoint.wantAll(f.nodes[0], f.webhook, published, f.steps*max(partitions, agedPartitions)*settledWindow, true)
 	for _, p := range f.nodes {
 		p.wait("every acknowledged event", func() error {
 			if got := len(p.everything("load.*")); got != total(published) {

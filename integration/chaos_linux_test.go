@@ -49,7 +49,7 @@ func TestChaosEveryAcknowledgedEventReachesEveryReaderOnce(t *testing.T) {
 	stop := c.compareAndSet(&register)
 	load.waitFor(100)
 	c.run()
-	c.nodes[0].waitSplit(partitions << c.splits)
+	c.nodes[0].waitSplit(agedPartitions << c.splits)
 	stop()
 	load.waitFor(load.acked.Load() + 100)
 	published := load.stop()
@@ -175,8 +175,8 @@ func (c *chaos) run() {
 func (c *chaos) split() {
 	c.t.Helper()
 	c.splits++
-	c.nodes[0].beginSplit(partitions << c.splits)
-	c.note("split to %d partitions", partitions<<c.splits)
+	c.nodes[0].beginSplit(agedPartitions << c.splits)
+	c.note("split to %d partitions", agedPartitions<<c.splits)
 	<-time.After(time.Duration(200+c.chance.IntN(500)) * time.Millisecond)
 }
 

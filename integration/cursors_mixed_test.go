@@ -20,9 +20,9 @@ func pollAcross(nodes []*process, after, query string) (events int, cursor strin
 
 func TestCursorsAndEphemeralEventsWorkBesideReleasedNodes(t *testing.T) {
 	if !longChaos() {
-		t.Skip("builds both releases; set PUSHD_CHAOS=long")
+		t.Skip("builds the releases; set PUSHD_CHAOS=long")
 	}
-	for _, release := range []string{"b280477", "8493560"} {
+	for _, release := range releases {
 		program := buildCommit(t, release)
 		for old, role := range []string{"replica", "edge"} {
 			t.Run(release+" as "+role, func(t *testing.T) { checkMixedPair(t, program, old) })

@@ -159,15 +159,16 @@ func (p *process) answer(request string) (answer any) {
 	return answer
 }
 
-// wantKept reports what an earlier answer has and this one lacks. An answer may have more fields than before.
-func wantKept(t testing.TB, at string, want, got any) {
+// wantKept reports what an earlier answer has and this one lacks. An answer may have more fields than before, and
+// other values in the ignored ones.
+func wantKept(t testing.TB, at string, want, got any, ignored ...string) {
 	t.Helper()
 	switch want := want.(type) {
 	case map[string]any:
 		got, _ := got.(map[string]any)
 		for field, value := range want {
-			if !slices.Contains([]string{"cursor", "lag", "stats"}, field) { // which may be others now
-				wantKept(t, at+" ."+field, value, got[field])
+			if !slices.Contains(append([]string{"cursor", "lag", "stats"}, ignored...), field) { // which may be others now
+				wantKept(t, at+" ."+field, value, got[field], ignored...)
 			}
 		}
 	case []any:
@@ -177,7 +178,7 @@ func wantKept(t testing.TB, at string, want, got any) {
 			return
 		}
 		for i := range want {
-			wantKept(t, fmt.Sprintf("%s[%d]", at, i), want[i], got[i])
+			wantKept(t, fmt.Sprintf("%s[%d]", at, i), want[i], got[i], ignored...)
 		}
 	default:
 		if got != want {

@@ -3,14 +3,16 @@ package integration
 import (
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
 // releases are the released commits, oldest first. Each has a directory in testdata/releases.
-var releases = []string{"b280477", "8493560", "4e345d1"}
+var releases = []string{"b280477", "8493560", "4e345d1", "94d3906"}
 
 var writeRelease = flag.String("write-release", "", "build this commit and record its data set in testdata/releases")
 
@@ -39,10 +41,11 @@ func TestTheDataOfEveryReleaseOpensWhole(t *testing.T) {
 			nodes[2].waitWhole(3)
 			history.wantKept(nodes[2])
 
-			fresh, dir := startNode(t, "fresh"), t.TempDir()
+			fresh, dir := startNode(t, "fresh", openFlags...), t.TempDir()
 			unpackNodes(t, releaseFile(release, "backup.tar.gz"), dir)
 			mustRun(t, "snapshot", "restore", filepath.Join(dir, "backup"), "--server", fresh.url(""))
 			history.wantKept(fresh)
+			history.wantApplications(fresh, "epoch") // a restore starts new epochs
 		})
 	}
 }
@@ -59,12 +62,19 @@ func unpackRelease(t *testing.T, release string, nodes []*process) (history *age
 	return history
 }
 
-// startRelease runs a new three-node cluster of a program.
-func startRelease(t *testing.T, program string) []*process {
+// startRelease runs a new three-node cluster of a release, or of "current". token is for the tests' requests.
+func startRelease(t *testing.T, release, token string, args ...string) []*process {
 	t.Helper()
-	nodes := newNodes(t, 3, openFlags...)
+	program := binary
+	if release != "current" {
+		program = buildCommit(t, release)
+	}
+	if hasApplications(release) {
+		args = append(args, "--partitions", fmt.Sprint(agedPartitions/2))
+	}
+	nodes := newNodes(t, 3, append(args, openFlags...)...)
 	for _, p := range nodes {
-		p.program = program
+		p.program, p.token = program, token
 		p.serve()
 	}
 	nodes[0].waitReplicas(3)
@@ -75,9 +85,14 @@ func startRelease(t *testing.T, program string) []*process {
 // clean shutdown and two after SIGKILL.
 func recordRelease(t *testing.T, release string) {
 	t.Helper()
-	program := buildCommit(t, release)
-	nodes := startRelease(t, program)
-	text, err := json.Marshal(age(t, nodes))
+	key, history := filepath.Join(t.TempDir(), "auth.key"), newAged()
+	mustRun(t, "keygen", key)
+	admin := mustRun(t, "token", "--key-file", key, "--cap", "**=*", "--cap", "$**=*")
+	history.senderToken = mustRun(t, "token", "--key-file", key, "--sub", "auth0|änn", "--cap", "app.**=pub")
+	nodes := startRelease(t, release, admin, "--auth-hs256-key-file", key)
+	history.overflowTombstones(nodes[0])
+	history.age(t, release, nodes)
+	text, err := json.Marshal(history)
 	if err == nil {
 		err = os.MkdirAll(releaseFile(release, ""), 0o755)
 	}
@@ -86,7 +101,8 @@ func recordRelease(t *testing.T, release string) {
 	}
 	writeFile(t, releaseFile(release, "aged.json"), string(text)+"\n")
 	dir := t.TempDir()
-	save := exec.Command(program, "snapshot", "save", filepath.Join(dir, "backup"), "--server", nodes[0].url(""))
+	save := exec.Command(nodes[0].program, "snapshot", "save", filepath.Join(dir, "backup"), "--webhooks", "--server", nodes[0].url(""), "--token-file", "-")
+	save.Stdin = strings.NewReader(admin)
 	if out, err := save.CombinedOutput(); err != nil {
 		t.Fatalf("save a backup: %v\n%s", err, out)
 	}

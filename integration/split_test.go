@@ -10,7 +10,7 @@ import (
 func TestAnAgedClusterSplitsOntoANewNode(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 4, openFlags...)
-	history := unpackRelease(t, releases[len(releases)-1], nodes[:3])
+	history := unpackRelease(t, lastWithoutApplications, nodes[:3])
 	serveAll(nodes[:3])
 	asked, added := nodes[1], nodes[3]
 	usual := added.args
@@ -45,11 +45,11 @@ func TestAnAgedClusterSplitsOntoANewNode(t *testing.T) {
 	history.wantWhole(nodes, newReceiver(t, nil))
 }
 
-func TestTheDataOfEarlierReleasesSplitsWhole(t *testing.T) {
+func TestTheDataOfEveryReleaseSplitsWhole(t *testing.T) {
 	if !longChaos() {
-		t.Skip("make chaos runs it; make test splits the data of the last release")
+		t.Skip("make chaos runs it; make test splits the data of two releases")
 	}
-	for _, release := range releases[:len(releases)-1] {
+	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			nodes := newNodes(t, 3, openFlags...)
 			history := unpackRelease(t, release, nodes)
@@ -69,7 +69,7 @@ func TestASplitNamesTheNodeThatIsTooOld(t *testing.T) {
 	if !longChaos() {
 		t.Skip("builds a release from git history; make chaos runs it")
 	}
-	nodes := startRelease(t, buildCommit(t, releases[len(releases)-1]))
+	nodes := startRelease(t, lastWithoutApplications, "")
 	for _, p := range nodes[:2] {
 		p.stop()
 		p.program = binary

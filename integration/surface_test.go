@@ -3,7 +3,6 @@ package integration
 import (
 	"encoding/json"
 	"flag"
-	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -47,17 +46,16 @@ func TestTheSurfaceKeepsItsMetrics(t *testing.T) {
 	subscribers.want(map[string]int{"a": 1})
 	r.wait("a delivery", atLeast(1))
 	r.drained(p, hook.ID)
-	p.wait("every listed metric", func() error {
-		_, text := p.ask("GET", "/metrics", "")
-		current := metricSurface(text)
-		gone := slices.DeleteFunc(without(listedSurface(t, current), current), func(name string) bool {
-			return !strings.HasPrefix(name, "metric ")
-		})
-		if len(gone) > 0 && !*growSurface {
-			return fmt.Errorf("missing: %q", gone)
+	wantResponse(p, "GET", "/v1/topics/a/events?after=nonsense", 400, "") // pushd_refusals_total has no sample before
+
+	// Every other metric has a sample from the start, or since one of the steps above.
+	_, text := p.ask("GET", "/metrics", "")
+	current := metricSurface(text)
+	for _, name := range without(listedSurface(t, current), current) {
+		if strings.HasPrefix(name, "metric ") && !*growSurface {
+			t.Errorf("%s is gone, but released programs may use it", name)
 		}
-		return nil
-	})
+	}
 }
 
 // listedSurface reads the list, after adding the current names if the flag asks for it.
