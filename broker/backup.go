@@ -9,6 +9,7 @@ import (
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/dedupe"
 	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -78,7 +79,7 @@ func (b *Broker) Restore(ctx context.Context, restore uint64, events []protocol.
 			return result, protocol.CodeOf(err).Errorf("topic %s, offset %d: %v", protocol.Quote(events[i].Topic), events[i].Offset, err)
 		}
 		if wire.IsExtended(&events[i]) {
-			if err := b.options.requireApplications("restoring a sender or an ended topic"); err != nil {
+			if err := b.options.require(internode.ExtendedEvents, "restoring a sender or an ended topic"); err != nil {
 				return result, err
 			}
 		}

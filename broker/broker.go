@@ -15,6 +15,7 @@ import (
 	"github.com/pushd/pushd/broker/feed"
 	"github.com/pushd/pushd/broker/leaders"
 	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -67,16 +68,18 @@ type Options struct {
 	Fatal func(error)
 	// Answered is called for each batch of answered publishes, with the latency of the oldest; nil: it is not measured.
 	Answered func(took time.Duration)
-	// MakesIDs reports whether all nodes run a version whose replicas generate event ids; nil means yes.
+	// Protocol returns the peer protocol version that all nodes speak; nil means that of this build.
+	Protocol func() uint8
+	// MakesIDs reports whether all nodes run a version whose replicas generate event ids; nil asks Protocol.
 	MakesIDs func() bool
-	// WideCursors reports whether all nodes read cursors of version 4; nil means yes.
+	// WideCursors reports whether all nodes read cursors of version 4; nil asks Protocol.
 	WideCursors func() bool
 	// Catalog is the node's view of the catalog, which the broker follows: see [Retention]. If it is nil, the caller
 	// supplies the catalog with [Broker.SetCatalog] and guarantees that it is current.
 	Catalog *catalog.View
-	// LogsPolicies reports whether all nodes run a version that reads policies in a partition's log; nil means yes.
+	// LogsPolicies reports whether all nodes run a version that reads policies in a partition's log; nil asks Protocol.
 	LogsPolicies func() bool
-	// Applications reports whether all nodes support senders, ended topics, filters and backward pages; nil means yes.
+	// Applications reports whether all nodes support senders, ended topics, filters and backward pages; nil asks Protocol.
 	Applications func() bool
 	// Damaged is called when a replica has to be rebuilt, since a segment is missing or differs from the other
 	// replicas; may be nil.
@@ -129,9 +132,6 @@ func New(o Options) *Broker {
 func newBroker(o Options) *Broker {
 	if o.Now == nil {
 		o.Now = time.Now
-	}
-	if o.MakesIDs == nil {
-		o.MakesIDs = func() bool { return true }
 	}
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	o.TailBytes, o.ScrubRate = cmp.Or(o.TailBytes, defaultTailBytes), cmp.Or(o.ScrubRate, defaultScrubRate)
@@ -189,7 +189,7 @@ func (b *Broker) Partition(id uint16) *Partition {
 	if p == nil {
 		p = newPartition(id, partitionDir(b.options.Dir, id), b.options.TailBytes, b.catalog.Load)
 		p.fatal, p.readers, p.now = b.options.Fatal, b.readers, b.options.Now
-		p.policies.guarded, p.policies.upgraded = b.options.Catalog != nil, b.options.allSupportApplications
+		p.policies.guarded, p.policies.upgraded = b.options.Catalog != nil, func() bool { return b.options.has(internode.StateFlags) }
 		b.partitions[id] = p
 	}
 	return p

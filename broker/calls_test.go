@@ -1,12 +1,16 @@
 package broker
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/pushd/pushd/internal/internode"
+)
 
 // retired are methods of earlier versions. Their numbers are not used again.
 var retired = map[uint8]bool{2: true, 10: true}
 
 func TestEveryMethodHasAnAnswer(t *testing.T) {
-	for method := MethodPublish; method < methodEnd; method++ {
+	for method := MethodPublish; method <= internode.RemovedEvents; method++ {
 		if _, answered := answers[method]; answered == (retired[method] || method == MethodFeed) {
 			t.Errorf("method %d: answered is %v", method, answered)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -42,7 +43,7 @@ func (r *readState) cursorText() string {
 func (e *cursorEncoder) encode(r *readState) string {
 	c := e.describe(r)
 	if len(e.marks) > protocol.MaxMarks || len(c.Partitions) > maxNarrowPositions || c.Exempt != (wire.MarkSet{}) || len(c.Removed) > 0 {
-		e.wide = e.wide || r.broker.options.wideCursors()
+		e.wide = e.wide || r.broker.options.has(internode.WideCursors)
 		if c.Wide = e.wide; !c.Wide {
 			e.narrow(&c, r)
 		}
@@ -142,5 +143,3 @@ func samePartition(a, b wire.PartitionCursor) bool { return a.Partition == b.Par
 func compareEncoded(a, b wire.PartitionCursor) int {
 	return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Position, b.Position))
 }
-
-func (o *Options) wideCursors() bool { return o.WideCursors == nil || o.WideCursors() }

@@ -5,18 +5,9 @@ import (
 
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
-
-// requireApplications returns [protocol.UpgradePending] for a feature while some node lacks it.
-func (o *Options) requireApplications(feature string) error {
-	if o.allSupportApplications() {
-		return nil
-	}
-	return protocol.UpgradePending.Errorf("%s requires every node of the cluster to be upgraded; finish the upgrade and retry", feature)
-}
-
-func (o *Options) allSupportApplications() bool { return o.Applications == nil || o.Applications() }
 
 // HasApplicationFormat reports whether nodes below peer protocol version 6 cannot read one of b's replicas.
 func HasApplicationFormat(b *Broker) bool {
@@ -30,13 +21,13 @@ func HasApplicationFormat(b *Broker) bool {
 // prepareExtended applies the rules for senders and ends to an event that is about to be published.
 func prepareExtended(b *Broker, p *pending, ack protocol.Ack) error {
 	e := &p.Event
-	if e.Sender != "" && !b.options.allSupportApplications() {
+	if e.Sender != "" && !b.options.has(internode.ExtendedEvents) {
 		e.Sender = ""
 	}
 	// A dead letter of an end is only a copy.
 	if e.End = e.End && ack != protocol.AckNone && !protocol.IsSystemTopic(e.Topic); e.End {
 		p.Named, p.Producer = false, nil // an end is never the duplicate of an ordinary event
-		return b.options.requireApplications("ending a topic")
+		return b.options.require(internode.ExtendedEvents, "ending a topic")
 	}
 	if ack == protocol.AckNone && knowsEnd(b, e.Topic) {
 		return errEnded(e.Topic)

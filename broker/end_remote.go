@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -42,7 +43,7 @@ func needsEndCheck(b *Broker, partition uint16, topic string) bool {
 		return false
 	}
 	f := b.feeds.Get(partition)
-	return (f == nil || !f.TracksEnd(topic)) && b.options.allSupportApplications()
+	return (f == nil || !f.TracksEnd(topic)) && b.options.has(internode.ExtendedEvents)
 }
 
 func (c *endChecks) add(b *Broker, partition uint16, h heldResult) bool {

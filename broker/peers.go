@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/pushd/pushd/broker/leaders"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -23,44 +24,38 @@ type Peers interface {
 	Stream(ctx context.Context, node string, method uint8, req []byte, recv func(frame []byte) error) error
 }
 
-// Methods of [Peers]. Numbers are never used again: another version of pushd may still mean something else.
+// Methods of [Peers].
 const (
-	MethodPublish    uint8 = 1 + iota // proposals for one partition, at its leader
-	_                                 // MethodRead before its query had startLimits
-	MethodLive                        // an event that is never stored
-	MethodTopics                      // topics of the partitions on that node
-	MethodConsumer                    // a consumer's begin, end or progress, at its partition's leader
-	MethodRestore                     // events of a backup, at their partition's leader
-	MethodChecksum                    // the checksum of a full segment
-	MethodRecord                      // a record's bytes, to repair another replica's
-	MethodLeader                      // which node leads a partition, as that node knows
-	_                                 // MethodFeed before its request had Begun
-	MethodFeedChange                  // another choice of topics for a stream of MethodFeed
-	MethodRead                        // events of a partition for a reader
-	MethodFeed                        // a stream of what a node's readers follow; answered by [Broker.ServeStream]
-	MethodPositions                   // how far partitions are, at their leader
-	methodPolicies                    // log the policies of a catalog index, on a partition's leader
-	methodCompare                     // how many retained events the calling replica lacks
-	methodRemoved                     // up to where topics have lost their events, on a partition's leader
-	methodEnd
+	MethodPublish    = internode.Publish    // proposals for one partition, at its leader
+	MethodLive       = internode.Live       // an event that is never stored
+	MethodTopics     = internode.Topics     // topics of the partitions on that node
+	MethodConsumer   = internode.Consumer   // a consumer's begin, end or progress, at its partition's leader
+	MethodRestore    = internode.Restore    // events of a backup, at their partition's leader
+	MethodChecksum   = internode.Checksum   // the checksum of a full segment
+	MethodRecord     = internode.Record     // a record's bytes, to repair another replica's
+	MethodLeader     = internode.Leader     // which node leads a partition, as that node knows
+	MethodFeedChange = internode.FeedChange // another choice of topics for a stream of MethodFeed
+	MethodRead       = internode.Read       // events of a partition for a reader
+	MethodFeed       = internode.Feed       // a stream of what a node's readers follow; answered by [Broker.ServeStream]
+	MethodPositions  = internode.Positions  // how far partitions are, at their leader
 )
 
 // answers holds the function for each method. A node registers all of them: see [Methods].
 var answers = map[uint8]func(b *Broker, ctx context.Context, req []byte) ([]byte, error){
-	MethodPublish:    (*Broker).servePublish,
-	MethodLive:       (*Broker).serveLive,
-	MethodTopics:     (*Broker).serveTopics,
-	MethodConsumer:   (*Broker).serveConsumer,
-	MethodRestore:    (*Broker).serveRestore,
-	MethodChecksum:   (*Broker).serveChecksum,
-	MethodRecord:     (*Broker).serveRecord,
-	MethodLeader:     (*Broker).serveLeader,
-	MethodFeedChange: (*Broker).serveFeedChange,
-	MethodRead:       (*Broker).serveRead,
-	MethodPositions:  (*Broker).servePositions,
-	methodPolicies:   servePolicies,
-	methodCompare:    serveCompare,
-	methodRemoved:    serveRemoved,
+	MethodPublish:           (*Broker).servePublish,
+	MethodLive:              (*Broker).serveLive,
+	MethodTopics:            (*Broker).serveTopics,
+	MethodConsumer:          (*Broker).serveConsumer,
+	MethodRestore:           (*Broker).serveRestore,
+	MethodChecksum:          (*Broker).serveChecksum,
+	MethodRecord:            (*Broker).serveRecord,
+	MethodLeader:            (*Broker).serveLeader,
+	MethodFeedChange:        (*Broker).serveFeedChange,
+	MethodRead:              (*Broker).serveRead,
+	MethodPositions:         (*Broker).servePositions,
+	internode.Policies:      servePolicies,
+	internode.Compare:       serveCompare,
+	internode.RemovedEvents: serveRemoved,
 }
 
 // Methods lists what [Broker.ServeCall] answers.

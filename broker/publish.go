@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -93,7 +94,7 @@ func (b *Broker) SubmitEach(ctx context.Context, list []protocol.Publish, answer
 }
 
 func (b *Broker) submit(ctx context.Context, list []protocol.Publish, r *request) {
-	r.catalog, r.began, r.makesIDs = b.catalog.Load(), time.Now(), b.options.MakesIDs()
+	r.catalog, r.began, r.makesIDs = b.catalog.Load(), time.Now(), b.options.has(internode.GeneratedIDs)
 	deadline := r.began.Add(publishTimeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
 		deadline = d

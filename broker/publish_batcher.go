@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -130,7 +131,7 @@ func (b *batcher) propose(batch []*submission) {
 		haveIDs = haveIDs && s.haveIDs
 	}
 	key := uint64(0)
-	if !haveIDs || b.broker.options.MakesIDs() {
+	if !haveIDs || b.broker.options.has(internode.GeneratedIDs) {
 		key = b.broker.salt.Load().EventKey()
 	}
 	entry := command.AppendPublishHead(make([]byte, 0, size), b.broker.options.Now().UnixNano(), key, events)

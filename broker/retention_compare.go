@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -31,7 +32,7 @@ func (k Retention) Missing(ctx context.Context, partition uint16, node string) (
 			return 0, errRetentionHeld(partition)
 		}
 		call, cancel := context.WithTimeout(ctx, remoteTimeout)
-		response, err := k.b.call(call, node, methodCompare, req)
+		response, err := k.b.call(call, node, internode.Compare, req)
 		cancel()
 		if err != nil {
 			return 0, err

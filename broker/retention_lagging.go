@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -27,7 +28,7 @@ func (k Retention) followRemovals(ctx context.Context, p *Partition) {
 	for _, name := range names {
 		req = wire.AppendBytes(req, name)
 	}
-	response, err := k.b.callLeader(ctx, p.id, methodRemoved, req, false)
+	response, err := k.b.callLeader(ctx, p.id, internode.RemovedEvents, req, false)
 	if err != nil {
 		return // retried in the next round
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -44,7 +45,7 @@ func (k Retention) Propagate(ctx context.Context, index uint64) error {
 	for id := range view.Current().Partitions {
 		wg.Go(func() {
 			for {
-				_, err := k.b.askLeader(lease, uint16(id), methodPolicies, wire.AppendUvarints(nil, uint64(id), index))
+				_, err := k.b.askLeader(lease, uint16(id), internode.Policies, wire.AppendUvarints(nil, uint64(id), index))
 				if err == nil || !Pause(lease, retryPause) {
 					return
 				}
@@ -139,7 +140,7 @@ func (k Retention) maintain(p *Partition) {
 
 // mayLog reports whether every replica of a partition can read policies in its log.
 func (k Retention) mayLog(p *Partition) bool {
-	return p.policies.isLogged() || k.b.options.LogsPolicies == nil || k.b.options.LogsPolicies()
+	return p.policies.isLogged() || k.b.options.has(internode.LoggedPolicies)
 }
 
 // policyUpdate is one attempt of a leader to bring a partition's logged policies in line with the catalog.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -37,7 +38,7 @@ func (s *Subscription) Before(ctx context.Context, at Boundary, limit int) (Batc
 	if !s.hasOneTopic() {
 		return Batch{}, protocol.BadRequest.Errorf("before requires exactly one topic, and no pattern")
 	}
-	if err := s.broker.options.requireApplications("before"); err != nil {
+	if err := s.broker.options.require(internode.BackwardPages, "before"); err != nil {
 		return Batch{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)

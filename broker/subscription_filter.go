@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -23,7 +24,7 @@ type filtering struct {
 // before the first Pull. The error is [protocol.UpgradePending]. It is a method rather than an option, so that
 // subscriptions without a filter need no memory for it.
 func (s *Subscription) SetFilter(f *protocol.Filter) error {
-	if err := s.broker.options.requireApplications("a filter"); err != nil {
+	if err := s.broker.options.require(internode.Filters, "a filter"); err != nil {
 		return err
 	}
 	s.lock().filtering = &filtering{filter: f}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -51,7 +52,7 @@ func (b *Broker) Subscribe(selectors []protocol.Selector, start wire.Start, o Su
 // so that a reconnect does not count back from a later end. Such a cursor grants access to history, so
 // [Broker.StartCursor], which also serves clients that are not authorized yet, does not issue it.
 func (r *readState) provisionalCursor(start wire.Start) string {
-	if start.Kind != wire.StartLast || !r.broker.options.wideCursors() {
+	if start.Kind != wire.StartLast || !r.broker.options.has(internode.WideCursors) {
 		return r.broker.StartCursor(r.selectors, start)
 	}
 	if start.Time.IsZero() {
@@ -97,7 +98,7 @@ func (b *Broker) StartCursor(selectors []protocol.Selector, start wire.Start) st
 // CursorSalt returns the key that signs cursors. It is not known until the node has joined its cluster.
 func (b *Broker) CursorSalt() (salt wire.Salt, known bool) {
 	known = len(b.catalog.Load().Partitions) > 0
-	if salt = *b.salt.Load(); b.options.wideCursors() {
+	if salt = *b.salt.Load(); b.options.has(internode.WideCursors) {
 		salt = salt.WithWideCursors()
 	}
 	return salt, known

@@ -29,6 +29,7 @@ var mayImport = map[string][]string{
 	"protocol/wire":                 {"protocol"},
 	"protocol/input":                nil,
 	"protocol/retention":            {"protocol"},
+	"internal/internode":            nil,
 	"protocol/js":                   nil,
 	"raftstore":                     {"raftstore/disk", "raftstore/wal"},
 	"raftstore/wal":                 {"raftstore/disk"},
@@ -100,8 +101,8 @@ var mayImport = map[string][]string{
 	"integration/tool":              nil,
 }
 
-// forAll is the package that any other may use. It imports nothing of ours.
-const forAll = "protocol/input"
+// forAll are the packages that any other may use. They import nothing of ours.
+var forAll = []string{"protocol/input", "internal/internode"}
 
 // forTests are packages that tests of any package may use.
 var forTests = []string{"edge/internal/edgetest", "edge/pusher", "integration/nemesis", "integration/memnet", "integration/oracle", "integration/tool", "raftstore/disk/memdisk", "cmd/pushd/recovery"}
@@ -169,7 +170,7 @@ func TestPackagesImportOnlyWhatTheDesignAllows(t *testing.T) {
 		}
 		for _, spec := range s.file.Imports {
 			path, ours := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module)
-			if !ours || path == s.dir || path == forAll || slices.Contains(allowed, path) || s.test && slices.Contains(forTests, path) {
+			if !ours || path == s.dir || slices.Contains(forAll, path) || slices.Contains(allowed, path) || s.test && slices.Contains(forTests, path) {
 				continue
 			}
 			t.Errorf("%s imports %s, which the import table does not allow to %s", s.path, path, s.dir)
@@ -281,7 +282,7 @@ func TestTheRootHasOnlyWhatTheDesignNames(t *testing.T) {
 	if err != nil {
 		t.Skipf("not a git checkout: %v", err)
 	}
-	allowed := []string{".ci", ".gitignore", "LICENSE", "Makefile", "README.md", "broker", "cluster", "cmd", "edge", "go.mod", "go.sum", "integration", "protocol", "raftstore"}
+	allowed := []string{".ci", ".gitignore", "LICENSE", "Makefile", "README.md", "broker", "cluster", "cmd", "edge", "go.mod", "go.sum", "integration", "internal", "protocol", "raftstore"}
 	for name := range strings.FieldsSeq(string(out)) {
 		if !slices.Contains(allowed, name) {
 			t.Errorf("%s does not belong into the root of the repository", name)

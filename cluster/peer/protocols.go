@@ -2,15 +2,16 @@ package peer
 
 import (
 	"fmt"
+
+	"github.com/pushd/pushd/internal/internode"
 )
 
 // Protocols are versions of the protocol between nodes, on all their ports. A
 // node understands Min to Max and speaks Speaks.
 type Protocols struct{ Min, Max, Speaks uint8 }
 
-// What each version added.
+// Names of some versions. Package internode lists the features of each.
 const (
-	versionChecked = 2 // frames of calls have a checksum, unless TLS has
 	// VersionForgets lets the catalog forget a node that may return.
 	VersionForgets = 3
 	// VersionMakesIDs lets replicas make the ids of events that have none.
@@ -25,7 +26,7 @@ const (
 
 // BuildProtocols returns the versions of this build. Drop a version once no
 // node of the previous release speaks it.
-func BuildProtocols() Protocols { return Protocols{Min: 1, Max: VersionApplications} }
+func BuildProtocols() Protocols { return Protocols{Min: 1, Max: internode.Newest} }
 
 // Understands reports whether two nodes have a common version.
 func (p Protocols) Understands(other Protocols) bool {

@@ -74,7 +74,7 @@ func TestBytesThatTheNetworkDamagedAreNeverTakenForACallOrAnAnswer(t *testing.T)
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
-		p.b.serveCalls(listener, hello{"c", "a", "b", kindCall, versionChecked})
+		p.b.serveCalls(listener, hello{"c", "a", "b", kindCall, 2})
 	}()
 	if _, err := (damaged{caller, mark}).Write(appendCallFrame(nil, true, 1, 7, mark)); err != nil {
 		t.Fatal(err)
@@ -86,9 +86,9 @@ func TestBytesThatTheNetworkDamagedAreNeverTakenForACallOrAnAnswer(t *testing.T)
 
 	here, there := net.Pipe()
 	p.a.mu.Lock()
-	p.a.startCaller("b", here, versionChecked)
+	p.a.startCaller("b", here, 2)
 	p.a.mu.Unlock()
-	go p.b.serveCalls(damaged{there, mark}, hello{"c", "a", "b", kindCall, versionChecked})
+	go p.b.serveCalls(damaged{there, mark}, hello{"c", "a", "b", kindCall, 2})
 	if got, err := p.a.Call(t.Context(), "b", 7, mark); !errors.Is(err, ErrOutcomeUnknown) {
 		t.Errorf("a damaged answer: got %q, %v, want ErrOutcomeUnknown", got, err)
 	}

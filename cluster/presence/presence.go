@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/cluster"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -31,8 +32,8 @@ type Calls interface {
 
 // Methods of [Calls], answered by [Presence.ServeCall].
 const (
-	MethodTally   uint8 = 190 + iota // how many members a node has in each topic
-	MethodMembers                    // a node's members of some topics
+	MethodTally   = internode.Tally   // how many members a node has in each topic
+	MethodMembers = internode.Members // a node's members of some topics
 )
 
 // Presence knows the members of topics at all nodes. DESIGN.md explains how the

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/cluster/peer"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -81,13 +82,13 @@ func TestNodesThatRestartWhileAnOlderOneIsDownWriteNoNewFormat(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		s.Start(1)
 		for range 1000 {
-			if time.Sleep(10 * time.Millisecond); len(s.node(0).groups.ids()) > 0 && s.node(0).catalog.CaughtUp() && s.node(0).upgraded() {
+			if time.Sleep(10 * time.Millisecond); len(s.node(0).groups.ids()) > 0 && s.node(0).catalog.CaughtUp() && s.node(0).supports(internode.VersionedCatalog) {
 				t.Fatal("got an upgraded cluster while a member is not")
 			}
 		}
 		s.adjust = nil
 		s.Start(2)
-		s.within(time.Minute, "the cluster upgraded", s.node(simFounders).upgraded)
+		s.within(time.Minute, "the cluster upgraded", func() bool { return s.node(simFounders).supports(internode.VersionedCatalog) })
 	})
 }
 
@@ -100,7 +101,7 @@ func TestRemovingTheLastOlderNodeCompletesAnUpgrade(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, i := range s.up() {
-			s.within(time.Minute, "the cluster upgraded", s.node(i).upgraded)
+			s.within(time.Minute, "the cluster upgraded", func() bool { return s.node(i).supports(internode.VersionedCatalog) })
 		}
 	})
 }

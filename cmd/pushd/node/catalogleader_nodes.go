@@ -10,9 +10,9 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/cluster"
-	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/internal/internode"
 )
 
 // register adds gossiping nodes to the catalog, has former ones leave, and tells
@@ -67,7 +67,7 @@ func (l *catalogLeader) forgetEdges(ctx context.Context) {
 // forgetEdge removes one edge node, unless there are nodes of an older release
 // that would not let it return.
 func (l *catalogLeader) forgetEdge(ctx context.Context, id, name string) bool {
-	if l.gossip.Self().Protocols.Speaks < peer.VersionForgets {
+	if !l.supports(internode.ForgottenNodes) {
 		return false
 	}
 	l.propose(ctx, "forget edge node "+name, catalog.RemoveNode{ID: id, MayReturn: true})

@@ -10,6 +10,7 @@ import (
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -18,7 +19,7 @@ func (l *catalogLeader) beginRepair(ctx context.Context, current *catalog.Catalo
 	if err := checkPartition(current, c.Partition); err != nil {
 		return changed, err
 	}
-	if !l.upgraded() {
+	if !l.supports(internode.ReplicaRepair) {
 		return changed, protocol.UpgradePending.Errorf("replicas can be repaired only after all nodes are upgraded")
 	}
 	source, targets, err := planRepair(current, c, l.reports(ctx))

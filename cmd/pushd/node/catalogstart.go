@@ -10,6 +10,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/internal/internode"
 )
 
 const catalogPatience = 3 * time.Second // for which a node that is otherwise ready waits for the catalog's leader
@@ -24,7 +25,7 @@ func (l catalogLog) keepPlacement(ctx context.Context) {
 			continue
 		}
 		// After a rollback, an older release would remove events by the snapshot's policies.
-		if l.n.catalog.CaughtUp() && l.n.upgraded() && l.n.catalogGroup.Snapshot() == nil {
+		if l.n.catalog.CaughtUp() && l.n.supports(internode.VersionedCatalog) && l.n.catalogGroup.Snapshot() == nil {
 			saved = current
 		}
 	}

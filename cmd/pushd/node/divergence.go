@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -80,7 +81,7 @@ func (c comparer) run(ctx context.Context) {
 
 // logOutdated logs the nodes that cannot read this node's replicas. It takes and returns the problems already logged.
 func (c comparer) logOutdated(logged []string) []string {
-	if c.n.upgraded() || !broker.RetentionOf(c.n.broker).Logged() {
+	if c.n.supports(internode.LoggedPolicies) || !broker.RetentionOf(c.n.broker).Logged() {
 		return nil
 	}
 	problems := outdatedProblems(c.n.gossip.Nodes())

@@ -8,8 +8,8 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/cluster"
-	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -28,15 +28,11 @@ func (m *membership) bootstraps() bool {
 	return id.Founder && !id.Founded
 }
 
-// upgraded reports whether all nodes support protocol version 5.
-func (m *membership) upgraded() bool {
-	return m.gossip.Self().Protocols.Speaks >= peer.VersionCatalogFormat
-}
+// spoken returns the peer protocol version that all nodes speak.
+func (m *membership) spoken() uint8 { return m.gossip.Self().Protocols.Speaks }
 
-// supportsApplications reports whether all nodes support protocol version 6.
-func (m *membership) supportsApplications() bool {
-	return m.gossip.Self().Protocols.Speaks >= peer.VersionApplications
-}
+// supports reports whether all nodes support a feature.
+func (m *membership) supports(f internode.Feature) bool { return f.In(m.spoken()) }
 
 // newestCatalog returns the catalog for display. If its leader does not respond promptly, that is this node's copy.
 func (m *membership) newestCatalog(ctx context.Context) *catalog.Catalog {

@@ -198,8 +198,7 @@ func (n *Node) openStore() (err error) {
 	n.catalog = catalog.NewView(n.catalogState, catalogLog{n})
 	n.broker = broker.New(broker.Options{
 		Self: n.dir.NodeID, Dir: n.dir.File("part"), Peers: newBrokerPeers(n.link, n.gossip), Log: n.log, Damaged: n.partitionDamaged, Answered: n.telemetry.Publish, Fatal: n.segmentFailed, Now: n.clock.Now,
-		Catalog: n.catalog, LogsPolicies: n.upgraded, WideCursors: n.upgraded, Applications: n.supportsApplications,
-		MakesIDs:    func() bool { return n.gossip.Self().Protocols.Speaks >= peer.VersionMakesIDs },
+		Catalog: n.catalog, Protocol: n.spoken,
 		RewriteRate: n.cfg.TransferMiB << 20 / 2, // each byte is read and written
 	})
 	options := raftstore.Options{

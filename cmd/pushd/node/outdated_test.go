@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cluster/peer"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/raftstore/disk/memdisk"
 )
@@ -51,7 +52,7 @@ func (s revoking) wantFloor(version uint8, format int) {
 	s.Helper()
 	for _, i := range s.up() {
 		n := s.node(i)
-		if p, got := n.gossip.Self().Protocols, n.dir.Current().Format; p.Min != version || got != format || !n.supportsApplications() {
+		if p, got := n.gossip.Self().Protocols, n.dir.Current().Format; p.Min != version || got != format || !n.supports(internode.ExtendedEvents) {
 			s.Errorf("node %d: got %#v and identity format %d, want minimum %d, format %d and application features", i, p, got, version, format)
 		}
 	}

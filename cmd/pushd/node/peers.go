@@ -14,31 +14,35 @@ import (
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cluster/presence"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// Methods of the peer link beside the broker's own, which are below 200.
+// The methods of the peer link that this package serves.
 const (
-	methodReport      uint8 = 200 + iota // how the asked node's replicas are; JSON
-	methodRelease                        // may the asking node drop its replica of a partition? for its leader
-	methodCatalog                        // a change of the catalog, for the catalog's leader
-	methodChange                         // an operator's change of the cluster, for the catalog's leader; JSON
-	methodRemoved                        // the asked node was removed from the cluster
-	methodReaders                        // how many readers topics have at the asked node; JSON
-	methodSilence                        // for how long the asked node has heard nothing from another; JSON
-	methodDraining                       // the asking node is about to give its leaders away
-	methodWebhooks                       // what another node's webhooks ask of this one's
-	methodWebhookKey                     // the key that seals webhook secrets
-	methodRecord                         // topics whose presence the asked node is to record; JSON
-	methodTicket                         // what a client's ticket stands for: older nodes ask, whose tickets were not sealed
-	methodSucceed                        // a leader has been found silent by most: stand in its place
-	methodClock                          // the asked node's wall clock
-	methodConnections                    // client connections of the asked node; JSON
-	methodDisconnect                     // end a client connection of the asked node, by its id
-	methodStats                          // what the asked node's clients did lately; JSON
-	methodCatalogEnd                     // how far the asked node, the catalog's leader, has applied the catalog's log
-	methodEnd
+	methodReport       = internode.Report
+	methodRelease      = internode.Release
+	methodCatalog      = internode.Catalog
+	methodChange       = internode.Change
+	methodRemoved      = internode.RemovedNode
+	methodReaders      = internode.Readers
+	methodSilence      = internode.Silence
+	methodDraining     = internode.Draining
+	methodWebhooks     = internode.Webhooks
+	methodWebhookKey   = internode.WebhookKey
+	methodRecord       = internode.RecordPresence
+	methodTicket       = internode.Ticket
+	methodSucceed      = internode.Succeed
+	methodClock        = internode.Clock
+	methodConnections  = internode.Connections
+	methodDisconnect   = internode.Disconnect
+	methodStats        = internode.Stats
+	methodCatalogEnd   = internode.CatalogEnd
+	methodRepair       = internode.Repair
+	methodPusher       = internode.Pusher
+	methodPusherRecord = internode.PusherRecord
+	methodSeed         = internode.Seed
 )
 
 // answers is the one table of requests that other nodes can make.

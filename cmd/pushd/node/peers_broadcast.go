@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cluster/peer"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -69,7 +70,7 @@ func (b *broadcaster) Broadcast(method uint8, events []byte) {
 			b.queues[n.ID] = q
 			go b.send(n.ID, method, q)
 		}
-		q.batches = n.Protocols.Max >= peer.VersionCatalogFormat
+		q.batches = internode.BatchedBroadcasts.In(n.Protocols.Max)
 		q.entries, q.bytes = append(q.entries, events), q.bytes+len(events)+broadcastEntryBytes
 		b.trim(q, maxBroadcastBytes)
 	}

@@ -8,7 +8,7 @@ import (
 
 func TestEveryQuestionOfOtherNodesIsAnswered(t *testing.T) {
 	answers := new(Node).answers()
-	for method := methodReport; method < methodEnd; method++ {
+	for method := methodReport; method <= methodCatalogEnd; method++ {
 		if answers[method] == nil {
 			t.Errorf("nobody answers method %d", method)
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/cluster"
-	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cluster/placement"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -64,5 +64,5 @@ func (p policies) change(ctx context.Context, c catalog.Command) error {
 }
 
 func predatesLoggedPolicies(n cluster.Node) bool {
-	return n.State.Alive() && n.Role != placement.RoleEdge && n.Protocols.Max < peer.VersionCatalogFormat
+	return n.State.Alive() && n.Role != placement.RoleEdge && !internode.LoggedPolicies.In(n.Protocols.Max)
 }

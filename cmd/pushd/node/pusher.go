@@ -7,15 +7,10 @@ import (
 
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cluster"
-	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cmd/pushd/presencelog"
 	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/edge/pusher"
-)
-
-const (
-	methodPusher       uint8 = 244 // a query about the asked node's Pusher connections; JSON
-	methodPusherRecord uint8 = 245 // like methodRecord, for Pusher webhooks
+	"github.com/pushd/pushd/internal/internode"
 )
 
 // pusherApps is the node's Pusher service with the recorder of its webhook events.
@@ -51,7 +46,7 @@ func (p *pusherApps) webhookFormats() map[string]webhook.Format {
 // ask skips the nodes of older releases, which have no Pusher connections.
 func (p *pusherApps) ask(ctx context.Context, request []byte) (responses [][]byte, missing []string) {
 	others := slices.DeleteFunc(p.node.gossip.Nodes(), func(n cluster.Node) bool {
-		return n.ID == p.node.dir.NodeID || n.Protocols.Max < peer.VersionApplications
+		return n.ID == p.node.dir.NodeID || !internode.PusherApps.In(n.Protocols.Max)
 	})
 	byName := map[string]json.RawMessage{}
 	missing, _ = askEach(ctx, p.node, others, methodPusher, json.RawMessage(request), byName) // the request is valid JSON

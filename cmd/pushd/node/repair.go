@@ -14,11 +14,7 @@ import (
 	"github.com/pushd/pushd/raftstore"
 )
 
-const (
-	methodRepair uint8 = 240 // a repairOrder; JSON
-
-	repairLeaderless = time.Minute // a repair is abandoned if its source does not lead for this long
-)
+const repairLeaderless = time.Minute // a repair is abandoned if its source does not lead for this long
 
 // repairOrder tells the source of a repair which replicas to rebuild, or a target to drop its replica.
 type repairOrder struct {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/edge/auth"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -78,7 +79,7 @@ func (r revocations) Delete(ctx context.Context, key protocol.Revocation) error 
 }
 
 func (r revocations) change(ctx context.Context, c catalog.ChangeRevocations) error {
-	if !r.n.supportsApplications() {
+	if !r.n.supports(internode.Revocations) {
 		return protocol.UpgradePending.Errorf("revocations need every node to be upgraded; 'pushctl cluster status' shows the versions")
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)

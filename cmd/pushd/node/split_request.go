@@ -10,7 +10,7 @@ import (
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/cluster"
-	"github.com/pushd/pushd/cluster/peer"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -47,7 +47,7 @@ func (n clusterAPI) review(ctx context.Context, q protocol.SplitRequest) (result
 	case current.Splitting():
 		result.Splitting, result.Detail = !q.DryRun, fmt.Sprintf("a split to %d partitions is already in progress", q.Partitions)
 		return result, false, nil
-	case !n.supportsApplications():
+	case !n.supports(internode.Splits):
 		return result, false, upgradeFirst(n.gossip.Nodes())
 	}
 	l := n.awaitHealthy(ctx)
@@ -82,7 +82,7 @@ func (n clusterAPI) awaitHealthy(ctx context.Context) layout {
 func upgradeFirst(nodes []cluster.Node) error {
 	var old []string
 	for _, n := range nodes {
-		if n.Protocols.Max < peer.VersionApplications {
+		if !internode.Splits.In(n.Protocols.Max) {
 			old = append(old, fmt.Sprintf("node %s runs pushd %s; ", n.Name, n.Version))
 		}
 	}

@@ -14,11 +14,7 @@ import (
 	"github.com/pushd/pushd/raftstore"
 )
 
-const (
-	methodSeed uint8 = 247 // a seedOrder; JSON
-
-	freshSeed = 2 * time.Second // a child that opens within this time of its copy serves subscribers immediately
-)
+const freshSeed = 2 * time.Second // a child that opens within this time of its copy serves subscribers immediately
 
 // seedOrder asks a replica of the parent to prepare for a split or, if Split is set, to store the child's first state.
 type seedOrder struct {

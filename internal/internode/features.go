@@ -1,0 +1,62 @@
+package internode
+
+// Feature is a format, call or behaviour that nodes below some peer protocol version do not understand.
+type Feature uint8
+
+const (
+	CheckedFrames     Feature = iota // frames of calls have a checksum, unless TLS has
+	ForgottenNodes                   // the catalog forgets a node that may return
+	GeneratedIDs                     // replicas generate the ids of events that have none
+	VersionedCatalog                 // catalog entries and snapshots have a version
+	LoggedPolicies                   // a partition's log holds the retention policies
+	WideCursors                      // cursors of version 4
+	BatchedBroadcasts                // several ephemeral events per call
+	ReplicaRepair                    // an operator rebuilds replicas from another one
+	WebhookOptions                   // type patterns, the verify field and concurrent replays
+	ExtendedEvents                   // senders and ended topics
+	Filters                          // subscriptions skip events
+	BackwardPages                    // reads start at an offset
+	StateFlags                       // version 4 of a partition's snapshot
+	Revocations                      // revoked tokens in the catalog
+	WebhookOwners                    // webhook owners and registered formats
+	PusherApps                       // calls about Pusher connections
+	Splits                           // partition splits
+	Moments                          // removals and starts are ordered by the log, not by clocks
+)
+
+// Newest is the peer protocol version of this build.
+const Newest = 7
+
+var since = [...]uint8{
+	CheckedFrames:  2,
+	ForgottenNodes: 3,
+	GeneratedIDs:   4,
+
+	VersionedCatalog:  5,
+	LoggedPolicies:    5,
+	WideCursors:       5,
+	BatchedBroadcasts: 5,
+	ReplicaRepair:     5,
+	WebhookOptions:    5,
+
+	ExtendedEvents: 6,
+	Filters:        6,
+	BackwardPages:  6,
+	StateFlags:     6,
+	Revocations:    6,
+	WebhookOwners:  6,
+	PusherApps:     6,
+	Splits:         6,
+
+	Moments: 7,
+}
+
+// In reports whether a peer protocol version has the feature.
+func (f Feature) In(version uint8) bool { return version >= since[f] }
+
+// Level returns the peer protocol version that all nodes speak; nil means [Newest]. The version falls when an older
+// node joins, so callers must not cache it.
+type Level func() uint8
+
+// Has reports whether all nodes support a feature.
+func (l Level) Has(f Feature) bool { return l == nil || f.In(l()) }
