@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
 )
 
 // parseAttributes reads what the URL and the HTTP headers say about the events of a
@@ -23,26 +23,25 @@ func parseAttributes(r *http.Request, topic string) (p protocol.Publish, err err
 	ack, ifMatch := h.Get("Pushd-Ack"), strings.Join(h["If-Match"], ",")
 	conditional := h["If-Match"] != nil
 	if r.URL.RawQuery != "" {
-		values, err := ParseQuery(r)
+		options, err := ParseQuery(r)
+		if err == nil {
+			options, err = wire.PublishOptions(options)
+		}
 		if err != nil {
 			return p, err
 		}
-		conditions := slices.Concat(values["if_match"], values["ifMatch"], values["if-match"])
-		if err := cmp.Or(fromQuery(values, &p.Event), agree("ack", &ack, values["ack"]...), agree("if_match", &ifMatch, conditions...)); err != nil {
+		if err := cmp.Or(fromQuery(options, &p.Event), agree("ack", &ack, options["ack"]...), agree("if_match", &ifMatch, options["if_match"]...)); err != nil {
 			return p, err
 		}
-		conditional = conditional || len(conditions) > 0
+		conditional = conditional || options.Has("if_match")
 	}
 	if p.Ack, err = ParseAck(ack); err != nil {
 		return p, err
 	}
 	if conditional {
-		n, err := parseIfMatch(ifMatch)
+		n, err := wire.ParseIfMatch(ifMatch, p.Ack)
 		if err != nil {
 			return p, err
-		}
-		if p.Ack == protocol.AckNone {
-			return p, protocol.BadRequest.Errorf("If-Match requires a stored event; remove Pushd-Ack: none")
 		}
 		p.IfMatch = &n
 	}
@@ -50,32 +49,35 @@ func parseAttributes(r *http.Request, topic string) (p protocol.Publish, err err
 	return p, err
 }
 
-// fromQuery applies the URL's parameters, which unlike HTTP headers can hold any UTF-8 text.
-func fromQuery(values url.Values, e *protocol.Event) (err error) {
-	for _, param := range slices.Sorted(maps.Keys(values)) {
-		switch list := values[param]; param {
-		case "id", "event_id", "eventId", "eventID", "idempotency_key":
-			if list[0] == "" {
+// fromQuery applies the options of the URL, which unlike HTTP headers can hold any UTF-8 text.
+func fromQuery(options url.Values, e *protocol.Event) (err error) {
+	for name, values := range options {
+		switch value := values[0]; name {
+		case "id":
+			if value == "" {
 				return errNoEventID("the parameter")
 			}
-			err = agree(param, &e.ID, list...)
+			err = agree(name, &e.ID, value)
 		case "topic":
-			err = agree(param, &e.Topic, list...)
-		case "type", "event_type", "eventType":
-			err = agree(param, &e.Type, list...)
-		case "content_type", "contentType", "content-type":
-			err = agree(param, &e.ContentType, list...)
-		case "traceparent", "tracestate": // overrides the HTTP header, which a proxy may have added
-			*headerSlot(e, param) = strings.Join(list, ",")
-		case "data", "data_base64", "headers", "producer_epoch", "producer_seq":
-			err = protocol.BadRequest.Errorf("%s is not a URL parameter; send the payload as the body, headers as header.NAME, and a producer in the Pushd-Producer headers", param)
+			err = agree(name, &e.Topic, value)
+		case "type":
+			err = agree(name, &e.Type, value)
+		case "content_type":
+			e.ContentType = value
+		case "data", "data_base64":
+			err = protocol.BadRequest.Errorf("%s is not a URL parameter; send the payload as the body", name)
 		default:
-			if name, ok := strings.CutPrefix(param, "header."); ok {
-				err = agree(param, headerSlot(e, strings.ToLower(name)), strings.Join(list, ", "))
+			if header, ok := strings.CutPrefix(name, wire.HeaderOption); ok {
+				err = agree(name, headerSlot(e, strings.ToLower(header)), value)
 			}
 		}
 		if err != nil {
 			return err
+		}
+	}
+	for _, name := range []string{"traceparent", "tracestate"} {
+		if options.Has(name) { // overrides the HTTP header, which a proxy may have added
+			*headerSlot(e, name) = options.Get(name)
 		}
 	}
 	return nil

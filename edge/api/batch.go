@@ -74,7 +74,7 @@ func (b *batchRequest) isCloud() bool { return b.media == cloudStructured || b.m
 
 // topicOf returns the topic of an item that may be malformed, or "" if it has none.
 func (b *batchRequest) topicOf(item []byte) string {
-	var v struct{ Topic, Subject string }
+	var v struct{ Topic, Topics, Subject string }
 	if _, malformed := errors.AsType[*json.SyntaxError](json.Unmarshal(item, &v)); malformed {
 		_, rest, _ := bytes.Cut(item, []byte(`"topic"`))
 		name, _, _ := bytes.Cut(bytes.TrimLeft(rest, " \t:\""), []byte(`"`))
@@ -83,7 +83,7 @@ func (b *batchRequest) topicOf(item []byte) string {
 	if b.isCloud() {
 		return cmp.Or(b.Event.Topic, v.Topic, v.Subject)
 	}
-	return cmp.Or(v.Topic, b.Event.Topic)
+	return cmp.Or(v.Topic, v.Topics, b.Event.Topic)
 }
 
 // writeResults answers a batch: 200 if all events were stored, else 207.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
 )
 
 func FuzzParseIfMatch(f *testing.F) {
@@ -13,12 +14,12 @@ func FuzzParseIfMatch(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		n, err := parseIfMatch(s)
+		n, err := wire.ParseIfMatch(s, protocol.AckQuorum)
 		if err != nil {
 			return
 		}
-		if again, err := parseIfMatch(fmt.Sprintf("%q", fmt.Sprint(n))); err != nil || again != n {
-			t.Errorf("parseIfMatch(%q): got %d, but it reads back as %d (%v)", s, n, again, err)
+		if again, err := wire.ParseIfMatch(fmt.Sprintf("%q", fmt.Sprint(n)), protocol.AckQuorum); err != nil || again != n {
+			t.Errorf("ParseIfMatch(%q): got %d, but it reads back as %d (%v)", s, n, again, err)
 		}
 	})
 }

@@ -213,19 +213,6 @@ func keptHeaders(h http.Header) []protocol.Header {
 // ParseAck parses an acknowledgement level: quorum, which is the default, or none.
 func ParseAck(s string) (protocol.Ack, error) { return wire.ParseAck(s) }
 
-// parseIfMatch parses an offset, with or without quotes.
-func parseIfMatch(s string) (uint64, error) {
-	text := strings.TrimSpace(s)
-	if n := len(text); n >= 2 && text[0] == '"' && text[n-1] == '"' {
-		text = text[1 : n-1]
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || text[0] == '+' {
-		return 0, protocol.BadRequest.Errorf(`If-Match %s: must be the topic's last offset, such as "41"; "0" means that it has no events`, protocol.Quote(s))
-	}
-	return n, nil
-}
-
 // parseProducer reads the headers of a publisher that numbers its events:
 // Pushd-Producer, Pushd-Producer-Epoch (default 0) and Pushd-Producer-Seq. It returns
 // nil if there is no Pushd-Producer.

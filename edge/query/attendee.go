@@ -24,7 +24,7 @@ type Attendee struct {
 	Capacity int
 }
 
-// parseAttendee parses presence=1 or presence=watch, with member=, info= and status=.
+// parseAttendee parses presence=1 or presence=watch, with watch=, member=, info= and status=.
 func parseAttendee(v url.Values) (*Attendee, error) {
 	watch := v.Get("presence") == "watch"
 	if !watch {
@@ -32,6 +32,10 @@ func parseAttendee(v url.Values) (*Attendee, error) {
 			return nil, protocol.BadRequest.Errorf("%s to join or not, or watch to receive changes without joining", api.ErrorOf(err).Detail)
 		} else if !on {
 			return nil, nil
+		}
+		var err error
+		if watch, err = api.ParseBool(v, "watch"); err != nil {
+			return nil, err
 		}
 	}
 	a, err := NewAttendee(v.Get("member"), []byte(v.Get("info")), watch)

@@ -3,7 +3,6 @@ package query
 import (
 	"cmp"
 	"math"
-	"net/http"
 	"strconv"
 
 	"github.com/pushd/pushd/broker"
@@ -27,13 +26,17 @@ func (q *Query) SetBefore(before string, epoch uint64) error {
 	return nil
 }
 
+func errBeforeWaits() error {
+	return protocol.BadRequest.Errorf("before returns one page and cannot wait or stream; use a plain GET, or the WebSocket command history")
+}
+
 // parseBefore parses the parameters before and epoch.
-func (q *Query) parseBefore(r *http.Request) error {
-	if !q.Values.Has("before") {
+func (q *Query) parseBefore() error {
+	if !q.Values.Has("before") || q.Values.Get("before") == "" && q.After != "" {
 		return nil
 	}
-	if f, _ := PickFormat(r.Header.Values("Accept")); f == SSE || WantsUpgrade(r) || q.Values.Get("wait") != "" {
-		return protocol.BadRequest.Errorf("before returns one page and cannot wait or stream; use a plain GET, or the WebSocket command history")
+	if q.Values.Get("wait") != "" {
+		return errBeforeWaits()
 	}
 	epoch, err := strconv.ParseUint(cmp.Or(q.Values.Get("epoch"), "0"), 10, 64)
 	if err != nil {

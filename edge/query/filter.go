@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
 )
 
 // parseFilter parses the parameters type and header.NAME. It returns nil if there are none.
 func parseFilter(values url.Values) (*protocol.Filter, error) {
 	var headers map[string][]string
 	for param, list := range values {
-		if name, ok := strings.CutPrefix(param, "header."); ok {
+		if name, ok := strings.CutPrefix(param, wire.HeaderOption); ok {
 			if headers == nil {
 				headers = map[string][]string{}
 			}

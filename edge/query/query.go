@@ -21,7 +21,7 @@ const maxWait = 55 * time.Second
 
 // Query is what a reader asks for, by any transport.
 type Query struct {
-	Values     url.Values
+	Values     url.Values // the parameters; options have their canonical names
 	Selectors  []protocol.Selector
 	After      string
 	Start      wire.Start
@@ -51,12 +51,46 @@ func Parse(r *http.Request) (*Query, Format, error) {
 
 // ParseRead parses the query string. It ignores unknown parameters.
 func ParseRead(r *http.Request) (*Query, error) {
-	values, err := api.ParseQuery(r)
+	options, err := api.ParseQuery(r)
+	if err == nil {
+		options, err = wire.ReadOptions(options)
+	}
 	if err != nil {
 		return nil, err
 	}
-	q := &Query{Values: values, After: cmp.Or(values.Get("after"), values.Get("cursor"), lastEventID(values))}
-	if q.Selectors, err = parseTopics(r.PathValue("topic"), values["topic"]); err != nil {
+	if topics := options["topic"]; len(topics) > 0 {
+		topics[0] = pollhead.UnpackTopics(topics[0]) // only one, which bounds the work
+	}
+	q, err := parseOptions(r.PathValue("topic"), options)
+	if err == nil && q.Before != nil {
+		if f, _ := PickFormat(r.Header.Values("Accept")); f == SSE || WantsUpgrade(r) {
+			err = errBeforeWaits()
+		}
+	}
+	return q, err
+}
+
+// ParseCommand parses the options of a WebSocket command, which have the meaning of a URL's.
+// stream is false if the command reads one page.
+func ParseCommand(options url.Values, stream bool) (*Query, error) {
+	if options.Get("limit") == "0" { // the zero value of a client's struct
+		options.Del("limit")
+	}
+	q, err := parseOptions("", options)
+	switch {
+	case err != nil:
+	case len(q.Selectors) == 0:
+		err = protocol.BadTopic.Errorf("no topic named; give topic or topics")
+	case stream && q.Before != nil:
+		err = errBeforeWaits()
+	}
+	return q, err
+}
+
+// parseOptions is the reader of all transports. path is the topic in a URL's path, or "".
+func parseOptions(path string, values url.Values) (q *Query, err error) {
+	q = &Query{Values: values, After: cmp.Or(values.Get("after"), values.Get("cursor"), lastEventID(values))}
+	if q.Selectors, err = parseTopics(path, values["topic"]); err != nil {
 		return nil, err
 	}
 	if q.Start, err = wire.ParseStart(q.After, time.Now()); err != nil {
@@ -80,7 +114,7 @@ func ParseRead(r *http.Request) (*Query, error) {
 	if q.Filter, err = parseFilter(values); err != nil {
 		return nil, err
 	}
-	if err = q.parseBefore(r); err != nil {
+	if err = q.parseBefore(); err != nil {
 		return nil, err
 	}
 	q.OnGapError, err = ParseOnGap(values.Get("on_gap"))
@@ -100,10 +134,7 @@ func parseTopics(path string, params []string) ([]protocol.Selector, error) {
 		return protocol.ParseSelectors([]string{strings.Clone(path)}) // without Clone, the topic would keep the whole request in memory
 	}
 	var names []string
-	for i, p := range params {
-		if i == 0 { // only one, which bounds the work
-			p = pollhead.UnpackTopics(p)
-		}
+	for _, p := range params {
 		for name := range strings.SplitSeq(strings.Clone(p), ",") {
 			names = append(names, strings.TrimSpace(name))
 		}
@@ -150,11 +181,8 @@ func (q *Query) Resume(r *http.Request) (err error) {
 	return err
 }
 
-// lastEventID returns the resume position under the names that EventSource polyfills and
-// Mercure clients use.
-func lastEventID(v url.Values) string {
-	return cmp.Or(v.Get("last_event_id"), v.Get("lastEventId"), v.Get("lastEventID"), v.Get("Last-Event-ID"), v.Get("last-event-id"))
-}
+// lastEventID skips empty values, which EventSource polyfills add on their first request.
+func lastEventID(v url.Values) string { return cmp.Or(v["last_event_id"]...) }
 
 // StartNow makes a reader of new events begin at the present time, even if the node can
 // read the events only later.

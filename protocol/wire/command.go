@@ -5,8 +5,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
 	"strings"
 
+	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/input"
 )
 
@@ -38,77 +42,81 @@ func CutCommand(message []byte) (command, rest []byte) {
 	return message, nil
 }
 
-// afterAliases are the other names that a URL accepts for the start position.
-type afterAliases struct {
-	Cursor      looseString `json:"cursor"`
-	LastEventID looseString `json:"last_event_id"`
-	CamelCase   looseString `json:"lastEventId"`
-}
-
-func (a afterAliases) resolve(after looseString) string {
-	return string(cmp.Or(after, a.Cursor, a.LastEventID, a.CamelCase))
-}
-
-// UnmarshalJSON also accepts what a URL does: topic, type, numbers for after and member, and cursor
-// or last_event_id in place of after.
+// UnmarshalJSON accepts the names and values that a URL does. See [ReadOptions].
 func (c *SubscribeCommand) UnmarshalJSON(text []byte) error {
-	type subscribe SubscribeCommand
-	var v struct {
-		*subscribe
-		afterAliases
-		Topic  string      `json:"topic"`
-		After  looseString `json:"after"`
-		Member looseString `json:"member"`
-		Type   Terms       `json:"type"`
+	o, _, err := readOptions.decode(text)
+	isOn := func(name string) bool { return o.Get(name) == "true" || o.Get(name) == "1" }
+	watch := o.Get("presence") == "watch"
+	*c = SubscribeCommand{
+		Topics: input.List(o["topic"]...), After: startOf(o), OnGap: o.Get("on_gap"), Filter: filterOf(o), Deletions: isOn("deletions"),
+		Presence: watch || isOn("presence"), Watch: watch || isOn("watch"), Member: o.Get("member"), Info: rawOption(o, "info"), Status: rawOption(o, "status"),
+		Options: o,
 	}
-	v.subscribe = (*subscribe)(c)
-	err := decodeCommand(text, &v)
-	c.Topics = append(c.Topics, input.List(v.Topic)...)
-	c.Types = append(c.Types, v.Type...)
-	c.After, c.Member = v.resolve(v.After), string(v.Member)
+	if o.Has("envelope") {
+		c.Envelope = new(isOn("envelope"))
+	}
 	return err
 }
 
-// UnmarshalJSON also accepts topic, as a subscribe command does.
+// UnmarshalJSON reads the topics as a subscribe command does.
 func (c *UnsubscribeCommand) UnmarshalJSON(text []byte) error {
 	var v struct {
-		Topics []string `json:"topics"`
-		Topic  string   `json:"topic"`
+		Sub *uint64 `json:"sub"`
 	}
-	err := decodeCommand(text, &v)
-	c.Topics = append(v.Topics, input.List(v.Topic)...)
+	o, _, err := readOptions.decode(text)
+	err = cmp.Or(err, json.Unmarshal(text, &v))
+	*c = UnsubscribeCommand{Topics: input.List(o["topic"]...), Sub: v.Sub}
 	return err
 }
 
-// UnmarshalJSON also accepts what a URL does: numbers for after and before, and cursor or last_event_id
-// in place of after.
+// UnmarshalJSON accepts the names and values that a URL does. See [ReadOptions].
 func (c *HistoryCommand) UnmarshalJSON(text []byte) error {
-	type history HistoryCommand
-	var v struct {
-		*history
-		afterAliases
-		After  looseString `json:"after"`
-		Before looseString `json:"before"`
+	o, _, err := readOptions.decode(text)
+	*c = HistoryCommand{Topic: o.Get("topic"), After: startOf(o), Before: o.Get("before"), Options: o}
+	c.Limit, _ = strconv.Atoi(o.Get("limit")) // the server validates Options
+	c.Epoch, _ = strconv.ParseUint(o.Get("epoch"), 10, 64)
+	if f := filterOf(o); f.Types != nil || f.Headers != nil {
+		c.Filter = &f
 	}
-	v.history = (*history)(c)
-	err := decodeCommand(text, &v)
-	c.After, c.Before = v.resolve(v.After), string(v.Before)
 	return err
 }
 
-// decodeCommand decodes into a struct that embeds a command, and keeps the embedded type's
-// name out of errors.
-func decodeCommand(text []byte, v any) error {
-	err := json.Unmarshal(text, v)
-	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		e.Field = e.Field[strings.LastIndexByte(e.Field, '.')+1:]
+// UnmarshalJSON accepts the names and values that a subscribe command does.
+func (c *PresenceCommand) UnmarshalJSON(text []byte) error {
+	o, _, err := readOptions.decode(text)
+	if err != nil {
+		return err
 	}
-	return cmp.Or(input.CheckUTF8(text), err)
+	if len(o["topic"]) > 1 {
+		return errors.New("presence takes one topic")
+	}
+	*c = PresenceCommand{Topic: o.Get("topic"), After: startOf(o), Info: rawOption(o, "info"), Status: rawOption(o, "status")}
+	if c.Limit, err = strconv.Atoi(cmp.Or(o.Get("limit"), "0")); err != nil {
+		return fmt.Errorf("limit is %s, not a whole number", protocol.Quote(o.Get("limit")))
+	}
+	return nil
 }
 
-// A looseString is a JSON string, or a number taken as its digits.
-type looseString string
+func startOf(o url.Values) string {
+	return cmp.Or(o.Get("after"), o.Get("cursor"), cmp.Or(o["last_event_id"]...))
+}
 
-func (s *looseString) UnmarshalJSON(value []byte) error {
-	return json.Unmarshal(quoteNumber(value), (*string)(s))
+func rawOption(o url.Values, name string) json.RawMessage {
+	if !o.Has(name) {
+		return nil
+	}
+	return json.RawMessage(o.Get(name))
+}
+
+func filterOf(o url.Values) Filter {
+	f := Filter{Types: o["type"]}
+	for option, values := range o {
+		if name, ok := strings.CutPrefix(option, HeaderOption); ok {
+			if f.Headers == nil {
+				f.Headers = map[string]Terms{}
+			}
+			f.Headers[name] = values
+		}
+	}
+	return f
 }

@@ -1,9 +1,6 @@
 package wire
 
 import (
-	"bytes"
-	"encoding/json"
-
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -29,20 +26,7 @@ func (f *Filter) Parse() (*protocol.Filter, error) {
 type Terms []string
 
 // UnmarshalJSON accepts a list or a single value. Numbers and booleans stand for their text, as in a publish.
-func (t *Terms) UnmarshalJSON(text []byte) error {
-	values := []json.RawMessage{bytes.Clone(text)}
-	if text[0] == '[' || text[0] == 'n' {
-		if err := json.Unmarshal(text, &values); err != nil {
-			return err
-		}
-	}
-	*t = make(Terms, len(values))
-	for i, value := range values {
-		if value[0] == 't' || value[0] == 'f' {
-			(*t)[i] = string(value)
-		} else if err := json.Unmarshal(quoteNumber(value), &(*t)[i]); err != nil {
-			return err
-		}
-	}
-	return nil
+func (t *Terms) UnmarshalJSON(text []byte) (err error) {
+	*t, err = option{takes: orBool, list: true}.decodeValues(text)
+	return err
 }

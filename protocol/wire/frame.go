@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/json"
+	"net/url"
 
 	"github.com/pushd/pushd/protocol"
 )
@@ -61,11 +62,15 @@ type SubscribeCommand struct {
 	OnGap    string          `json:"on_gap,omitempty"` // "error" ends the subscription at a gap; "" continues
 	Filter
 	Deletions bool `json:"deletions,omitempty"` // report the deletion of a topic as a gap, even if no event is lost
+
+	Options url.Values `json:"-"` // set by decoding: the command as the parameters of a URL, see [ReadOptions]
 }
 
-// UnsubscribeCommand ends the subscription to topics.
+// UnsubscribeCommand removes topics from all subscriptions. With Sub it applies to one
+// subscription, and ends it if there are no topics.
 type UnsubscribeCommand struct {
 	Topics []string `json:"topics"`
+	Sub    *uint64  `json:"sub,omitempty"` // id of the subscribe command; requires [FeatureUnsubscribeSub]
 }
 
 // PublishCommand publishes an event. The reply is {"published":…}.
@@ -77,7 +82,8 @@ type PublishCommand struct {
 	ContentType string            `json:"content_type,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
 	EventID     string            `json:"event_id,omitempty"`
-	Ack         string            `json:"ack,omitempty"` // "quorum" (default) or "none"
+	Ack         string            `json:"ack,omitempty"`      // "quorum" (default) or "none"
+	IfMatch     *uint64           `json:"if_match,omitempty"` // the topic's last offset; requires [FeaturePublishIfMatch]
 }
 
 // Event returns the event to publish.
@@ -95,6 +101,8 @@ type HistoryCommand struct {
 	Before  string `json:"before,omitempty"` // an offset or "latest": the page ends before it; excludes After
 	Epoch   uint64 `json:"epoch,omitempty"`  // with Before: the epoch of that offset; 0: any
 	*Filter        // nil: all events
+
+	Options url.Values `json:"-"` // set by decoding: the command as the parameters of a URL, see [ReadOptions]
 }
 
 // PresenceCommand lists the members of a topic. The reply is {"presence":…}, a
@@ -135,7 +143,23 @@ type Push struct {
 	Token        *TokenTime         `json:"token,omitempty"`    // the token expires soon
 	Position     *Position          `json:"position,omitempty"` // a filtered subscription has skipped events up to here
 	Ended        *Position          `json:"ended,omitempty"`    // the subscription has passed the end of all its topics, and is closed
+	Hello        *Hello             `json:"hello,omitempty"`
 }
+
+// Hello is the first message of a socket whose URL has hello=1. Older nodes do not send it.
+type Hello struct {
+	Features             []string `json:"features"`
+	MaxEventBytes        int      `json:"max_event_bytes"`
+	MaxMessageBytes      int      `json:"max_message_bytes"` // of a message in one frame; a larger one closes the socket
+	MaxSubscriptions     int      `json:"max_subscriptions"`
+	MaxCommandsPerSecond int      `json:"max_commands_per_second"` // more close the socket; 0: no limit
+}
+
+// The features in a [Hello].
+const (
+	FeatureUnsubscribeSub = "unsubscribe_sub"
+	FeaturePublishIfMatch = "publish_if_match"
+)
 
 // Position is a subscription's cursor, sent without an event.
 type Position struct {

@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/pushd/pushd/protocol"
 )
@@ -23,16 +23,42 @@ func ParsePublication(text []byte, ack protocol.Ack) (protocol.Publish, error) {
 	}
 	var c PublishCommand
 	err := c.UnmarshalJSON(text)
-	if err != nil {
+	if refusal, ok := errors.AsType[*protocol.Error](err); ok {
+		return protocol.Publish{}, refusal
+	} else if err != nil {
 		return protocol.Publish{}, protocol.BadJSON.Errorf(`the event must have the form {"topic":"orders.eu","data":…}: %s`, DescribeJSONError(err))
 	}
-	if p.Ack = ack; c.Ack != "" {
-		if p.Ack, err = ParseAck(c.Ack); err != nil {
-			return protocol.Publish{}, err
+	if c.IfMatch != nil {
+		return protocol.Publish{}, protocol.BadJSON.Errorf("if_match is for a single event; post it to /v1/topics/{topic}/events, or publish it over a WebSocket")
+	}
+	return c.Publish(ack)
+}
+
+// Publish returns what the command asks for. ack applies unless the command has its own.
+func (p *PublishCommand) Publish(ack protocol.Ack) (publish protocol.Publish, err error) {
+	if p.Ack != "" {
+		if ack, err = ParseAck(p.Ack); err != nil {
+			return publish, err
 		}
 	}
-	p.Event, err = c.Event()
-	return p, err
+	e, err := p.Event()
+	return protocol.Publish{Event: e, Ack: ack, IfMatch: p.IfMatch}, err
+}
+
+// ParseIfMatch parses the condition of a publish: an offset, with or without quotes.
+func ParseIfMatch(s string, ack protocol.Ack) (uint64, error) {
+	text := strings.TrimSpace(s)
+	if n := len(text); n >= 2 && text[0] == '"' && text[n-1] == '"' {
+		text = text[1 : n-1]
+	}
+	n, err := strconv.ParseUint(text, 10, 64)
+	switch {
+	case err != nil:
+		return 0, protocol.BadRequest.Errorf(`If-Match %s: must be the topic's last offset, such as "41"; "0" means that it has no events`, protocol.Quote(s))
+	case ack == protocol.AckNone:
+		return 0, protocol.BadRequest.Errorf("If-Match requires a stored event; remove it or the acknowledgement none")
+	}
+	return n, nil
 }
 
 // ParseAck parses an acknowledgement level: quorum, which is the default, or none.
@@ -46,116 +72,54 @@ func ParseAck(s string) (protocol.Ack, error) {
 	return 0, protocol.BadRequest.Errorf("acknowledgement %s: must be quorum or none", protocol.Quote(s))
 }
 
-// errUnknownField marks a field that has no meaning on any publish path.
-var errUnknownField = errors.New("unknown field")
+// serverFields are the attributes of an envelope that only a server sets.
+var serverFields = []string{"offset", "epoch", "time", "cursor", "sender", "end"}
 
-// UnmarshalJSON reads a publisher's event. A field that another publish path knows is
-// applied or rejected. The server's own attributes are ignored, so a received envelope can
+// UnmarshalJSON reads a publisher's event with the names and values that a URL accepts. See
+// [PublishOptions]. The server's own attributes are ignored, so a received envelope can
 // be published again. An unknown field is an error only if there is no data, because it
 // is then likely to hold the payload.
 func (p *PublishCommand) UnmarshalJSON(text []byte) error {
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(text, &fields); err != nil || !utf8.Valid(text) {
-		return cmp.Or(CheckJSON(text), err)
+	o, unknown, err := publishOptions.decode(text)
+	if err = cmp.Or(err, singleValues(o)); err != nil {
+		return err
 	}
-	*p = PublishCommand{}
-	var unknown []string
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		if err := p.set(strings.ToLower(name), fields[name]); err == errUnknownField {
-			unknown = append(unknown, name)
-		} else if err != nil {
-			return fmt.Errorf("%s %w", name, err)
-		}
-	}
-	if len(unknown) > 0 && p.Data == nil && p.DataBase64 == nil {
-		return fmt.Errorf("it has the unknown field %s and neither data nor data_base64", protocol.Quote(unknown[0]))
-	}
-	return nil
-}
-
-// set applies one field. The error continues a sentence that starts with the field's name.
-func (p *PublishCommand) set(name string, value json.RawMessage) error {
-	switch name {
-	case "topic":
-		return setString(&p.Topic, value)
-	case "id", "event_id", "eventid", "idempotency_key":
-		return setString(&p.EventID, quoteNumber(value))
-	case "type", "event_type", "eventtype":
-		return setString(&p.Type, quoteNumber(value))
-	case "content_type", "contenttype", "content-type", "datacontenttype":
-		return setString(&p.ContentType, value)
-	case "ack":
-		return setString(&p.Ack, value)
-	case "headers":
-		return p.setHeaders(value)
-	case "traceparent", "tracestate":
-		if string(value) != "null" {
-			return p.setHeader(name, value)
-		}
-	case "data":
-		p.Data = value
-	case "data_base64":
+	*p = PublishCommand{Topic: o.Get("topic"), EventID: o.Get("id"), Type: o.Get("type"), ContentType: o.Get("content_type"), Ack: o.Get("ack"), Data: rawOption(o, "data")}
+	if value := rawOption(o, "data_base64"); value != nil {
 		if err := json.Unmarshal(value, &p.DataBase64); err != nil {
-			return fmt.Errorf("must be a string in padded standard base64: %s", DescribeJSONError(err))
-		}
-	case "if_match", "ifmatch", "if-match", "producer", "producer_epoch", "producer_seq":
-		if string(value) != "null" {
-			return errors.New("is supported only by POST /v1/topics/{topic}/events, in the If-Match and Pushd-Producer headers")
-		}
-	case "offset", "epoch", "time", "cursor", "sender", "end":
-	default:
-		return errUnknownField
-	}
-	return nil
-}
-
-func (p *PublishCommand) setHeaders(value json.RawMessage) error {
-	if s := (scanner{rest: value}); s.next('[') && s.next(']') { // PHP encodes an empty map as []
-		return nil
-	}
-	var headers map[string]json.RawMessage
-	if err := json.Unmarshal(value, &headers); err != nil {
-		return fmt.Errorf(`must be an object such as {"region":"eu"}, but %s`, DescribeJSONError(err))
-	}
-	for name, value := range headers {
-		if err := p.setHeader(name, value); err != nil {
-			return fmt.Errorf("entry %s %w", protocol.Quote(name), err)
+			return fmt.Errorf("data_base64 must be a string in padded standard base64: %s", DescribeJSONError(err))
 		}
 	}
+	for _, name := range unknown {
+		if p.Data == nil && p.DataBase64 == nil && !slices.Contains(serverFields, strings.ToLower(name)) {
+			return fmt.Errorf("it has the unknown field %s and neither data nor data_base64", protocol.Quote(name))
+		}
+	}
+	if o.Has("if_match") {
+		ack, _ := ParseAck(p.Ack) // Publish reports the error
+		n, err := ParseIfMatch(o.Get("if_match"), ack)
+		if err != nil {
+			return err
+		}
+		p.IfMatch = &n
+	}
+	return p.setHeaders(o)
+}
+
+func (p *PublishCommand) setHeaders(o url.Values) error {
+	for option, values := range o {
+		name, isHeader := strings.CutPrefix(option, HeaderOption)
+		if len(values) == 0 || !isHeader && name != "traceparent" && name != "tracestate" {
+			continue
+		}
+		if p.Headers == nil {
+			p.Headers = map[string]string{}
+		}
+		other := p.Headers[name]
+		if other != "" && values[0] != "" && other != values[0] {
+			return protocol.BadRequest.Errorf("%s is given as both %s and %s; send only one of them", name, protocol.Quote(other), protocol.Quote(values[0]))
+		}
+		p.Headers[name] = cmp.Or(values[0], other)
+	}
 	return nil
-}
-
-func (p *PublishCommand) setHeader(name string, value json.RawMessage) error {
-	if p.Headers == nil {
-		p.Headers = map[string]string{}
-	}
-	if value[0] == 't' || value[0] == 'f' {
-		value = AppendString(nil, string(value))
-	}
-	text := p.Headers[name]
-	err := setString(&text, quoteNumber(value))
-	p.Headers[name] = text
-	return err
-}
-
-// setString decodes a string into a field that an alias may have set already.
-func setString(field *string, value json.RawMessage) error {
-	var text string
-	if err := json.Unmarshal(value, &text); err != nil {
-		return fmt.Errorf("%s, not a string", strings.TrimPrefix(DescribeJSONError(err), "it "))
-	}
-	if text != "" && *field != "" && text != *field {
-		return fmt.Errorf("is given twice, as %s and as %s", protocol.Quote(*field), protocol.Quote(text))
-	}
-	*field = cmp.Or(text, *field)
-	return nil
-}
-
-// quoteNumber turns a JSON number into a JSON string with the same digits, as it would
-// appear in a URL or an HTTP header. Other values are unchanged.
-func quoteNumber(value json.RawMessage) json.RawMessage {
-	if value[0] == '-' || value[0]-'0' <= 9 {
-		return AppendString(nil, string(value))
-	}
-	return value
 }

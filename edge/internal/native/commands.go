@@ -2,8 +2,6 @@ package native
 
 import (
 	"bytes"
-	"cmp"
-	"time"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/edge/api"
@@ -57,73 +55,48 @@ func (p peer) line(line []byte) (done bool) {
 }
 
 func (p peer) publish(id *uint64, c *wire.PublishCommand) (done bool) {
-	e, err := c.Event()
-	var ack protocol.Ack
-	if err == nil {
-		ack, err = api.ParseAck(c.Ack)
-	}
+	publish, err := c.Publish(protocol.AckQuorum)
 	if err != nil {
 		p.refuse(id, err)
 		return true
 	}
-	return p.socket.Publish(id, protocol.Publish{Event: e, Ack: ack})
-}
-
-func parseRead(topics []string, after string, filter *wire.Filter) (q *query.Query, err error) {
-	q = &query.Query{After: after}
-	if q.Selectors, err = protocol.ParseSelectors(topics); err == nil {
-		q.Start, err = wire.ParseStart(after, time.Now())
-	}
-	if err == nil {
-		q.Filter, err = filter.Parse()
-	}
-	return q, err
+	return p.socket.Publish(id, publish)
 }
 
 func (p peer) subscribe(id *uint64, c *wire.SubscribeCommand) error {
-	q, err := parseRead(c.Topics, c.After, &c.Filter)
-	if err != nil {
-		return err
+	if c.Member == "" {
+		c.Options.Set("member", p.client.ClientName())
 	}
-	if c.Presence {
-		if q.Attendee, err = query.NewAttendee(cmp.Or(c.Member, p.client.ClientName()), c.Info, c.Watch); err != nil {
-			return err
-		}
-		if q.Attendee.Status, err = wire.CheckStatus(c.Status); err != nil {
-			return err
-		}
+	q, err := query.ParseCommand(c.Options, true)
+	if err == nil {
+		p.socket.Subscribe(id, q, nil)
 	}
-	if q.OnGapError, err = query.ParseOnGap(c.OnGap); err != nil {
-		return err
-	}
-	q.Deletions = c.Deletions
-	p.socket.Subscribe(id, q, nil)
-	return nil
+	return err
 }
 
-func (p peer) unsubscribe(id *uint64, c *wire.UnsubscribeCommand) error {
-	gone, err := protocol.ParseSelectors(c.Topics)
-	if err != nil {
-		return err
+func (p peer) unsubscribe(id *uint64, c *wire.UnsubscribeCommand) (err error) {
+	var gone []protocol.Selector
+	if c.Sub == nil || len(c.Topics) > 0 {
+		if gone, err = protocol.ParseSelectors(c.Topics); err != nil {
+			return err
+		}
 	}
-	if !p.socket.Session().Unsubscribe(gone) {
+	switch s := p.socket.Session(); {
+	case c.Sub == nil && !s.Unsubscribe(gone):
 		return protocol.BadRequest.Errorf("this connection is not subscribed to any of these topics; use the names from the subscribe command")
+	case c.Sub != nil && !s.UnsubscribeOne(*c.Sub, gone):
+		return protocol.BadRequest.Errorf("this connection has no subscription %d, or it has none of these topics; sub is the id of the subscribe command", *c.Sub)
 	}
 	p.reply(id, "unsubscribed", []byte("{}"))
 	return nil
 }
 
 func (p peer) history(id *uint64, c *wire.HistoryCommand) error {
-	q, err := parseRead([]string{c.Topic}, c.After, c.Filter)
-	if err == nil && c.Before != "" {
-		err = q.SetBefore(c.Before, c.Epoch)
-	}
+	q, err := query.ParseCommand(c.Options, false)
 	if err != nil {
 		return err
 	}
-	if q.Limit, err = api.CommandLimit(c.Limit, protocol.MaxPageEvents); err != nil {
-		return err
-	}
+	q.Attendee = nil // a socket is present through its subscriptions
 	permit, err := p.socket.Session().Authorize(q, session.Once, nil)
 	if err != nil {
 		return err

@@ -39,9 +39,13 @@ func (Endpoint) Open(r *http.Request, subprotocol string) (socket.Protocol, *que
 	if err != nil {
 		return nil, nil, err
 	}
+	hello, err := api.ParseBool(q.Values, "hello")
+	if err != nil {
+		return nil, nil, err
+	}
 	var c client
-	if name := q.Values.Get("member"); name != "" {
-		c.member = new(strings.Clone(name))
+	if name := q.Values.Get("member"); name != "" || hello {
+		c.url = &urlOptions{strings.Clone(name), hello}
 	}
 	switch {
 	case subprotocol == wire.SubprotocolJSON:
@@ -76,14 +80,22 @@ func (Endpoint) RefusalCode(subprotocol string, err *protocol.Error) wire.CloseC
 // client is what the three protocols have in common. It is a single pointer, so that they
 // fit into an interface value without an allocation.
 type client struct {
-	member *string // from the URL; nil: none
+	url *urlOptions // nil: the defaults
+}
+
+// urlOptions are the parameters of a handshake that outlast it.
+type urlOptions struct {
+	member string
+	hello  bool // the client gets a [wire.Hello], and the HTTP status in errors
 }
 
 func (c client) ClientName() string {
-	if c.member == nil {
+	if c.url == nil {
 		return ""
 	}
-	return *c.member
+	return c.url.member
 }
+
+func (c client) wantsHello() bool { return c.url != nil && c.url.hello }
 
 func (client) CloseCode(code wire.CloseCode) wire.CloseCode { return code }

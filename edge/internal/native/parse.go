@@ -27,6 +27,9 @@ func parseCommand(line []byte) (c wire.Command, err error) {
 		if json.Unmarshal(line, &only) != nil { // without a readable id
 			only.ID = nil
 		}
+		if refusal, ok := errors.AsType[*protocol.Error](err); ok {
+			return wire.Command{ID: only.ID}, refusal
+		}
 		return wire.Command{ID: only.ID}, protocol.BadJSON.Errorf("the command is malformed: %s", wire.DescribeJSONError(cmp.Or(wire.CheckJSON(line), err)))
 	}
 	count := 0

@@ -1,9 +1,13 @@
 package native
 
 import (
+	"encoding/json"
+	"fmt"
+
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/encoding"
 	"github.com/pushd/pushd/edge/internal/socket"
+	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -24,7 +28,26 @@ func (p peer) reply(id *uint64, name string, value []byte) {
 func (p peer) refuse(id *uint64, err error) {
 	e := api.ErrorOf(err)
 	p.socket.Session().Hub().Metrics.Refused(e.Code)
-	p.send(func(dst []byte) []byte { return wire.AppendErrorReply(dst, id, nil, e) })
+	p.sendError(id, nil, e)
+}
+
+func (p peer) sendError(id, sub *uint64, e *protocol.Error) {
+	p.send(func(dst []byte) []byte {
+		if dst = wire.AppendErrorReply(dst, id, sub, e); p.client.wantsHello() {
+			dst = fmt.Appendf(dst[:len(dst)-len("}}")], `,"status":%d}}`, e.Code.Status())
+		}
+		return dst
+	})
+}
+
+func (p peer) hello() {
+	limits := &p.socket.Session().Hub().Limits
+	hello, _ := json.Marshal(wire.Hello{ // cannot fail
+		Features:      []string{wire.FeatureUnsubscribeSub, wire.FeaturePublishIfMatch},
+		MaxEventBytes: limits.EventBytes, MaxMessageBytes: p.socket.FrameLimit(),
+		MaxSubscriptions: limits.Subscriptions, MaxCommandsPerSecond: limits.CommandsPerSecond,
+	})
+	p.reply(nil, "hello", hello)
 }
 
 // replyLater starts an operation of the session and replies with its result. Later
@@ -44,8 +67,10 @@ func replyLater[T any](p peer, id *uint64, name string, encode func([]byte, *T) 
 
 func (p peer) notify(n *socket.Notice) {
 	switch {
+	case n.Kind == socket.Opened && p.client.wantsHello():
+		p.hello()
 	case n.Kind == socket.Failed:
-		p.send(func(dst []byte) []byte { return wire.AppendErrorReply(dst, nil, n.ID, api.ErrorOf(n.Err)) })
+		p.sendError(nil, n.ID, api.ErrorOf(n.Err))
 	case n.Err != nil:
 		p.refuse(n.ID, n.Err)
 	case n.Kind == socket.Published && n.ID != nil:

@@ -119,7 +119,7 @@ func appendNextQuery(dst []byte, target string) []byte {
 		query = values.Encode()
 	}
 	for part := range strings.SplitSeq(query, "&") {
-		if key, _, _ := strings.Cut(part, "="); key != "" && key != "after" && key != "before" && key != access.TicketParam {
+		if key, _, _ := strings.Cut(part, "="); key != "" && key != "after" && !strings.EqualFold(key, "before") && key != access.TicketParam {
 			dst = append(append(dst, '&'), part...)
 		}
 	}

@@ -132,6 +132,21 @@ func (s *Session) Unsubscribe(gone []protocol.Selector) (found bool) {
 	return found
 }
 
+// UnsubscribeOne is [Session.Unsubscribe] for the subscription with an ID. Without topics it ends it.
+func (s *Session) UnsubscribeOne(id uint64, gone []protocol.Selector) (found bool) {
+	for sub := range s.all {
+		switch {
+		case sub.id == nil || *sub.id != id:
+		case len(gone) == 0:
+			sub.end(0)
+			return true
+		default:
+			return sub.remove(gone)
+		}
+	}
+	return false
+}
+
 // StopReading ends all subscriptions. The client stays present for the grace period.
 func (s *Session) StopReading() {
 	for sub := range s.all {

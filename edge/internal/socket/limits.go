@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -29,6 +30,12 @@ func (s link) messageLimit() int {
 		return p.MessageBytes(o.EventBytes)
 	}
 	return o.EventBytes*4/3 + commandRoom
+}
+
+// FrameLimit returns the largest message that a client may send in one frame.
+func (s *Socket) FrameLimit() int {
+	message := link{s}.messageLimit()
+	return min(message, cmp.Or(s.session.Hub().Limits.FrameBytes, message))
 }
 
 // tooBig returns the error for a message that exceeds the limit. It names the flag

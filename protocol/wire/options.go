@@ -1,0 +1,216 @@
+package wire
+
+import (
+	"cmp"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/pushd/pushd/protocol"
+)
+
+// HeaderOption is the prefix of the options that stand for an event's headers.
+const HeaderOption = "header."
+
+// An option is something that a client can say about a read or a publish.
+type option struct {
+	name     string    // in the results of [ReadOptions] and [PublishOptions]
+	takes    valueKind // in JSON; in a URL every value is text
+	list     bool      // it may have several values
+	onlyList bool      // in JSON, a single value is an error
+	refusal  string    // if set, the option is known but not supported
+}
+
+// An optionTable has options by their folded spellings (see find). URLs, WebSocket commands
+// and batches all look up names here, so a new option or spelling needs only a row.
+type optionTable map[string]option
+
+func newOptionTable(bySpellings map[string]option) optionTable {
+	t := optionTable{}
+	for spellings, o := range bySpellings {
+		for spelling := range strings.FieldsSeq(spellings) {
+			t[spelling] = o
+		}
+	}
+	return t
+}
+
+var readOptions = newOptionTable(map[string]option{
+	"topic":                           {name: "topic", list: true},
+	"topics":                          {name: "topic", list: true, onlyList: true},
+	"type types eventtype eventtypes": {name: "type", takes: orBool, list: true},
+	"header headers":                  {name: HeaderOption, takes: orBool, list: true},
+	"filter filters":                  {name: "filter", refusal: "filter with type and header.NAME, or in JSON with types and headers"},
+	"after":                           {name: "after", takes: orNumber},
+	"cursor":                          {name: "cursor", takes: orNumber},
+	"lasteventid":                     {name: "last_event_id", takes: orNumber},
+	"before":                          {name: "before", takes: orNumber},
+	"epoch":                           {name: "epoch", takes: orNumber},
+	"limit":                           {name: "limit", takes: orNumber},
+	"wait":                            {name: "wait", takes: orNumber},
+	"ongap":                           {name: "on_gap"},
+	"deletions":                       {name: "deletions", takes: orBool},
+	"envelope":                        {name: "envelope", takes: orBool},
+	"presence":                        {name: "presence", takes: orBool},
+	"watch":                           {name: "watch", takes: orBool},
+	"member":                          {name: "member", takes: orNumber},
+	"info":                            {name: "info", takes: anyJSON},
+	"status":                          {name: "status", takes: anyJSON},
+})
+
+var publishOptions = newOptionTable(map[string]option{
+	"topic topics":                       {name: "topic"},
+	"id eventid idempotencykey":          {name: "id", takes: orNumber},
+	"type types eventtype":               {name: "type", takes: orNumber},
+	"contenttype datacontenttype":        {name: "content_type"},
+	"header headers":                     {name: HeaderOption, takes: orBool, list: true},
+	"traceparent":                        {name: "traceparent", takes: orBool, list: true},
+	"tracestate":                         {name: "tracestate", takes: orBool, list: true},
+	"ack":                                {name: "ack"},
+	"ifmatch":                            {name: "if_match", takes: orNumber},
+	"data":                               {name: "data", takes: anyJSON},
+	"database64":                         {name: "data_base64", takes: anyJSON},
+	"producer producerepoch producerseq": {name: "producer", refusal: "send a producer in the Pushd-Producer headers of POST /v1/topics/{topic}/events"},
+})
+
+// ReadOptions gives the parameters of a read their canonical names: type for types[0], and
+// header.region for headers[region]. Unrelated parameters are unchanged. A parameter that names
+// an option in a form that has no meaning is an error. The result may be params itself.
+func ReadOptions(params url.Values) (url.Values, error) { return readOptions.normalize(params) }
+
+// PublishOptions is [ReadOptions] for a publish. Each option of the result has one value.
+func PublishOptions(params url.Values) (url.Values, error) {
+	options, err := publishOptions.normalize(params)
+	if err != nil {
+		return nil, err
+	}
+	return options, singleValues(options)
+}
+
+// singleValues joins the values of a publish's headers, as HTTP does. Those of another option must agree.
+func singleValues(options url.Values) error {
+	for name, values := range options {
+		if len(values) < 2 {
+			continue
+		}
+		switch o, _ := publishOptions.find(name); {
+		case o.name == HeaderOption:
+			options[name] = []string{strings.Join(values, ", ")}
+		case o.list:
+			options[name] = []string{strings.Join(values, ",")}
+		case o.name != "":
+			given := slices.Compact(slices.DeleteFunc(slices.Clone(values), func(v string) bool { return v == "" }))
+			if len(given) > 1 {
+				return protocol.BadRequest.Errorf("%s is given as both %s and %s; send only one of them", name, protocol.Quote(given[0]), protocol.Quote(given[1]))
+			}
+			options[name] = append(given, "")[:1]
+		}
+	}
+	return nil
+}
+
+// normalize does not allocate if all names are canonical already.
+func (t optionTable) normalize(params url.Values) (url.Values, error) {
+	for param := range params {
+		if name, err := t.canonical(param); name != param || err != nil {
+			return t.rename(params)
+		}
+	}
+	return params, nil
+}
+
+func (t optionTable) rename(params url.Values) (url.Values, error) {
+	options := make(url.Values, len(params))
+	for _, param := range slices.SortedFunc(maps.Keys(params), compareNames) {
+		name, err := t.canonical(param)
+		if err != nil {
+			return nil, err
+		}
+		addOption(options, name, param, params[param])
+	}
+	return options, nil
+}
+
+// compareNames sorts by bytes, except that a[9] comes before a[10].
+func compareNames(a, b string) int {
+	return cmp.Or(strings.Compare(cutIndex(a), cutIndex(b)), len(a)-len(b), strings.Compare(a, b))
+}
+
+// addOption adds the values of one spelling, in the order of compareNames. Items of a list keep
+// that order. Otherwise a later spelling takes precedence, and the canonical one is the last.
+func addOption(options url.Values, name, spelling string, values []string) {
+	if strings.HasSuffix(spelling, "]") {
+		options[name] = append(options[name], values...)
+	} else {
+		options[name] = slices.Concat(values, options[name])
+	}
+}
+
+// find returns the option that a parameter begins with, and the rest of its name from the
+// first dot or bracket. It ignores case and inner separators: eventId is event_id. The option
+// has no name if the parameter is unrelated.
+func (t optionTable) find(param string) (o option, rest string) {
+	if i := strings.IndexAny(param, ".["); i >= 0 {
+		param, rest = param[:i], param[i:]
+	}
+	var room [24]byte
+	if len(param) > len(room) {
+		return o, rest
+	}
+	folded := room[:0]
+	for i := range len(param) {
+		switch c := param[i]; {
+		case 'A' <= c && c <= 'Z':
+			folded = append(folded, c+'a'-'A')
+		case c != '_' && c != '-' || i == 0 || i == len(param)-1:
+			folded = append(folded, c)
+		}
+	}
+	return t[string(folded)], rest
+}
+
+// canonical returns the name of a parameter's option, or an unrelated parameter itself.
+func (t optionTable) canonical(param string) (string, error) {
+	o, rest := t.find(param)
+	switch {
+	case o.name == "":
+		return param, nil
+	case o.refusal != "":
+		return "", protocol.BadRequest.Errorf("%s is not supported; %s", protocol.Quote(param), o.refusal)
+	case o.name == HeaderOption:
+		return headerOption(param, rest)
+	case rest == "", o.list && cutIndex(rest) == "":
+		return o.name, nil
+	case o.list:
+		return "", protocol.BadRequest.Errorf("%s is not supported; repeat %s for each value", protocol.Quote(param), o.name)
+	case o.takes == anyJSON:
+		return "", protocol.BadRequest.Errorf("%s is not supported; send %s as one JSON value", protocol.Quote(param), o.name)
+	}
+	return "", protocol.BadRequest.Errorf("%s is not supported; %s takes a single value", protocol.Quote(param), o.name)
+}
+
+// headerOption reads .NAME or [NAME], which an index may follow.
+func headerOption(param, rest string) (string, error) {
+	rest = cutIndex(rest)
+	if name, ok := strings.CutPrefix(rest, "."); ok && !strings.HasSuffix(name, "]") {
+		if len(param) == len(HeaderOption)+len(name) && strings.HasPrefix(param, HeaderOption) {
+			return param, nil
+		}
+		return HeaderOption + name, nil
+	}
+	if strings.HasPrefix(rest, "[") && strings.HasSuffix(rest, "]") && !strings.Contains(rest, "][") {
+		return HeaderOption + rest[1:len(rest)-1], nil
+	}
+	return "", protocol.BadRequest.Errorf(`%s names no header; write header.region=eu, or in JSON "headers":{"region":"eu"}`, protocol.Quote(param))
+}
+
+// cutIndex removes a final [] or [0], with which HTTP libraries write the items of a list.
+func cutIndex(name string) string {
+	if open, ok := strings.CutSuffix(name, "]"); ok {
+		if before, ok := strings.CutSuffix(strings.TrimRight(open, "0123456789"), "["); ok {
+			return before
+		}
+	}
+	return name
+}
