@@ -43,6 +43,7 @@ type ListenerOptions struct {
 func (s *Server) Serve(l net.Listener, o ListenerOptions) error {
 	accept := func() (netpoll.Incoming, error) {
 		c, err := l.Accept()
+		netpoll.Tune(c)
 		return netpoll.Incoming{Conn: c}, err
 	}
 	enter, closers := s.acceptPlain, []io.Closer{l}

@@ -9,6 +9,9 @@ import (
 	"github.com/pushd/pushd/edge/netpoll"
 )
 
+// maxAcceptFailures is how many pending connections may fail in a row before accepting pauses.
+const maxAcceptFailures = 100
+
 // addListeners records what Shutdown must close. After Shutdown it closes them and
 // returns false.
 func (s *Server) addListeners(list ...io.Closer) bool {
@@ -45,13 +48,20 @@ func (s *Server) acceptAll(accept func() (netpoll.Incoming, error), enter func(n
 	var p reservedFD
 	p.hold()
 	defer p.giveUp()
-	for {
+	for failures := 0; ; {
 		in, err := accept()
 		served := err == nil
 		if err != nil && netpoll.OutOfDescriptors(err) {
 			in, served, err = p.accept(s, accept)
 		}
-		if err != nil {
+		if netpoll.ConnectionFailed(err) {
+			if failures++; failures%maxAcceptFailures == 0 { // perhaps the listener's own error: do not spin
+				s.log.Warn("accepting connections keeps failing", "err", err)
+				time.Sleep(time.Second)
+			}
+			continue
+		}
+		if failures = 0; err != nil {
 			return err
 		}
 		if !served {

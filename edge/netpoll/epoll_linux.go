@@ -295,7 +295,7 @@ func NewAcceptor(l net.Listener) (*acceptor, error) {
 	if err != nil {
 		return nil, err
 	}
-	setInheritedOptions(fd)
+	setOptions(fd)
 	a := &acceptor{file: os.NewFile(uintptr(fd), "listener")}
 	if a.raw, err = a.file.SyscallConn(); err != nil {
 		_ = a.file.Close()
@@ -324,6 +324,12 @@ func (a *acceptor) Accept() (Incoming, error) {
 		in.Peer = netip.AddrFrom4(from.Addr)
 	case *unix.SockaddrInet6:
 		in.Peer = netip.AddrFrom16(from.Addr).Unmap()
+	}
+	if in.Peer.IsValid() {
+		// Connections inherit the options, unless the listener is MPTCP or they arrived before it had them.
+		if unsent, _ := unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT); unsent != maxUnsent {
+			setOptions(fd)
+		}
 	}
 	return in, err
 }
@@ -368,7 +374,7 @@ func TuneListener(l net.Listener) error {
 	}
 	raw, err := s.SyscallConn()
 	if err == nil {
-		err = raw.Control(func(fd uintptr) { setInheritedOptions(int(fd)) })
+		err = raw.Control(func(fd uintptr) { setOptions(int(fd)) })
 	}
 	if err != nil {
 		return fmt.Errorf("tune a listener: %w", err)
@@ -376,15 +382,35 @@ func TuneListener(l net.Listener) error {
 	return nil
 }
 
-// setInheritedOptions sets options of a listener that accepted connections inherit: no
-// delay, keep-alive, and a small send queue. Errors are ignored, because Unix sockets do
-// not have these options.
-func setInheritedOptions(fd int) {
+// Tune sets the socket options of a connection that Go has accepted, which overwrites some of the
+// listener's.
+func Tune(c net.Conn) {
+	if tcp, ok := c.(*net.TCPConn); ok {
+		if raw, err := tcp.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { setOptions(int(fd)) }) // fails only if it is closed
+		}
+	}
+}
+
+// setOptions sets the options of a connection, or of a listener for its connections: no delay,
+// keep-alive, and a small send queue. Errors are ignored, because Unix sockets do not have them.
+func setOptions(fd int) {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, int(keepAlive.Seconds()))
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, int(keepAlive.Seconds()))
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
+}
+
+// ConnectionFailed reports whether accept failed because of one pending connection. Linux returns
+// a new socket's network errors from accept(2), and EPERM if the firewall forbids the connection.
+func ConnectionFailed(err error) bool {
+	switch errno, _ := errors.AsType[unix.Errno](err); errno {
+	case unix.ENETDOWN, unix.EPROTO, unix.ENOPROTOOPT, unix.EHOSTDOWN, unix.ENONET, unix.EHOSTUNREACH, unix.EOPNOTSUPP, unix.ENETUNREACH,
+		unix.EPERM, unix.ECONNABORTED, unix.ECONNRESET, unix.ETIMEDOUT:
+		return true
+	}
+	return false
 }
 
 // OutOfDescriptors reports whether accept failed because the process has no

@@ -31,4 +31,8 @@ func OpenFilesLimit() int { return 0 }
 
 func TuneListener(net.Listener) error { return nil }
 
+func Tune(net.Conn) {}
+
+func ConnectionFailed(error) bool { return false }
+
 func OutOfDescriptors(error) bool { return false }

@@ -97,7 +97,9 @@ func (c *Config) listen(addr, flag string) (net.Listener, error) {
 }
 
 func listen(addr, flag string) (net.Listener, error) {
-	l, err := net.Listen("tcp", addr)
+	var plain net.ListenConfig
+	plain.SetMultipathTCP(false) // depending on the kernel, MPTCP sockets drop or refuse TCP options
+	l, err := plain.Listen(context.Background(), "tcp", addr)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		if flag != "health-addr" { // which has no default port to offset
 			flag += " or --port-offset"
