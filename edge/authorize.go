@@ -8,7 +8,6 @@ import (
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/auth"
-	"github.com/pushd/pushd/protocol"
 )
 
 // serveAuthorized runs a route's handler for an authorized client. The client decides when its
@@ -24,14 +23,13 @@ func (s *Server) serveAuthorized(w *tracker, r *http.Request, route *api.Route, 
 		if w.who = api.PrincipalOf(authorized); w.who == nil || r.Body == http.NoBody {
 			return h(w, authorized)
 		}
-		switch {
-		case body == nil:
+		if body == nil {
 			body = &guardedBody{ReadCloser: r.Body}
-		case body.delivered > 0 || body.who == w.who:
-			return errCredentialChanged()
+		} else if body.delivered > 0 || body.who == w.who { // starting over is impossible, or would change nothing
+			return body.interruption
 		}
-		body.who, body.interrupted, authorized.Body = w.who, false, body
-		if err := h(w, authorized); !body.interrupted || w.written {
+		body.who, body.interruption, authorized.Body = w.who, nil, body
+		if err := h(w, authorized); body.interruption == nil || w.written {
 			return err
 		}
 	}
@@ -41,10 +39,10 @@ func (s *Server) serveAuthorized(w *tracker, r *http.Request, route *api.Route, 
 // was revoked, removed or given other permissions.
 type guardedBody struct {
 	io.ReadCloser
-	who         *auth.Principal
-	interrupted bool   // a Read has failed for that reason
-	unread      []byte // received, but not delivered to the handler
-	delivered   int    // bytes
+	who          *auth.Principal
+	interruption error  // why a Read has failed for that reason
+	unread       []byte // received, but not delivered to the handler
+	delivered    int    // bytes
 }
 
 func (b *guardedBody) Read(p []byte) (n int, err error) {
@@ -54,9 +52,12 @@ func (b *guardedBody) Read(p []byte) (n int, err error) {
 	} else {
 		n, err = b.ReadCloser.Read(p)
 	}
-	if b.interrupted = b.interrupted || !b.who.IsCurrent(time.Now()); b.interrupted {
+	if b.interruption == nil {
+		b.interruption = b.who.Recheck(time.Now())
+	}
+	if b.interruption != nil {
 		b.unread = slices.Concat(p[:n], b.unread)
-		return 0, errCredentialChanged()
+		return 0, b.interruption
 	}
 	b.delivered += n
 	return n, err
@@ -64,12 +65,8 @@ func (b *guardedBody) Read(p []byte) (n int, err error) {
 
 // Unread takes back what an interrupted handler has read.
 func (b *guardedBody) Unread(read []byte) {
-	if b.interrupted {
+	if b.interruption != nil {
 		b.unread = append(read, b.unread...)
 		b.delivered -= len(read)
 	}
-}
-
-func errCredentialChanged() error {
-	return protocol.Overloaded.Errorf("the credential changed while the request was in progress; nothing was done, send it again")
 }

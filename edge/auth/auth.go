@@ -30,6 +30,7 @@ type Options struct {
 	AudienceClaim string // the claim that replaces aud in tokens that have it; "": none
 	CapClaim      string // the claim with the permissions; "" means cap
 	RoleClaim     string // the claim with the roles of RoleCap; "" means scope
+	RoleNoSplit   bool   // a string in RoleClaim is one role, not names between spaces
 
 	// These are entries of the form pattern=permission,permission, between commas or spaces.
 	Public     string // read permissions of everybody, even without a credential

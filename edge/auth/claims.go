@@ -3,7 +3,9 @@ package auth
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -18,8 +20,11 @@ type claims struct {
 	Info json.RawMessage     `json:"info,omitempty"`
 	Rate float64             `json:"rate,omitempty"`
 
+	// Origin is only in tickets. It is never read from a token.
+	Origin ticketOrigin `json:"pushd,omitzero"`
+
 	names claimNames // set before decoding
-	roles []string
+	roles rolesClaim
 }
 
 // claimNames are the configurable claims. The zero value reads cap and aud, and no roles.
@@ -40,8 +45,11 @@ func (c *claims) decode(text []byte) error {
 	if err != nil {
 		return err
 	}
+	if isSecurityEvent(values["events"]) {
+		return errors.New("events: this is a logout or security event token; send an access token")
+	}
 	for _, f := range []jsonField{
-		{"sub", &c.Subject, "a string"},
+		{"sub", (*subjectClaim)(&c.Subject), "a string"},
 		{"iss", &c.Issuer, "a string"},
 		{"aud", &c.Audience, texts},
 		{c.names.audience, &c.Audience, texts},
@@ -50,7 +58,7 @@ func (c *claims) decode(text []byte) error {
 		{"iat", &dateClaim{&c.IssuedAt}, numericDate},
 		{"jti", (*idClaim)(&c.ID), "a string"},
 		{cmp.Or(c.names.cap, "cap"), (*capClaim)(&c.Cap), capClaimWanted},
-		{c.names.roles, (*rolesClaim)(&c.roles), texts},
+		{c.names.roles, &c.roles, "JSON"},
 		{"info", &c.Info, "JSON"},
 		{"rate", (*rateClaim)(&c.Rate), "a number of events per second"},
 	} {
@@ -92,15 +100,49 @@ func (id *idClaim) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// rolesClaim decodes a list of names, or names between spaces as in scope (RFC 8693 §4.2).
-type rolesClaim []string
+// subjectClaim decodes sub. encoding/json turns all invalid text into U+FFFD, which would make
+// different users one.
+type subjectClaim string
+
+var replacementCharacter = regexp.MustCompile(`\x{FFFD}|\\u(?i:fffd)`)
+
+func (s *subjectClaim) UnmarshalJSON(text []byte) error {
+	if err := json.Unmarshal(text, (*string)(s)); err != nil || !strings.Contains(string(*s), "\ufffd") {
+		return err
+	}
+	var rest string
+	_ = json.Unmarshal(replacementCharacter.ReplaceAllLiteral(text, []byte(`\u0020`)), &rest) // still a JSON string
+	if strings.Contains(rest, "\ufffd") {
+		return &nameError{"it is not valid Unicode"}
+	}
+	return nil
+}
+
+// isSecurityEvent reports whether the claim events has one of OpenID's event types. Providers sign
+// such tokens, for example at a back-channel logout, with the keys and audience of access tokens.
+func isSecurityEvent(events json.RawMessage) bool {
+	var types map[string]json.RawMessage
+	if events != nil {
+		_ = json.Unmarshal(events, &types) // applications use this name for other things
+	}
+	for name := range types {
+		if strings.Contains(name, "://schemas.openid.net/") {
+			return true
+		}
+	}
+	return false
+}
+
+// rolesClaim decodes a string, or the strings of a list. Any other value names no roles.
+type rolesClaim struct {
+	text  string // see [policy.rolesOf]
+	names []string
+}
 
 func (r *rolesClaim) UnmarshalJSON(text []byte) error {
-	var names string
-	if json.Unmarshal(text, &names) != nil {
-		return json.Unmarshal(text, (*[]string)(r))
+	if json.Unmarshal(text, &r.text) != nil {
+		_ = json.Unmarshal(text, &r.names) // other items become "", which is no role
 	}
-	*r = strings.Fields(names)
 	return nil
 }
 

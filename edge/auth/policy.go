@@ -24,10 +24,11 @@ type policy struct {
 	tokens   []grant            // for every token: public, and the defaults without {sub}
 	personal map[string]rights  // the defaults with {sub}, by pattern
 	roles    map[string]capJSON // patterns may have {sub}
+	noSplit  bool               // see [Options.RoleNoSplit]
 }
 
 func newPolicy(o Options) (policy, error) {
-	p := policy{names: claimNames{cap: o.CapClaim, audience: o.AudienceClaim}, personal: map[string]rights{}, roles: map[string]capJSON{}}
+	p := policy{names: claimNames{cap: o.CapClaim, audience: o.AudienceClaim}, personal: map[string]rights{}, roles: map[string]capJSON{}, noSplit: o.RoleNoSplit}
 	for _, s := range []struct {
 		setting, text string
 		add           func(pattern string, names []string) error
@@ -147,9 +148,21 @@ func expand(pattern, subject string) (_ protocol.Selector, ok bool) {
 	return s, err == nil && (subject != "" || !strings.Contains(pattern, subPlaceholder))
 }
 
+// rolesOf returns the configured roles that a claim names. A string is names between spaces, as
+// in scope (RFC 8693 §4.2), unless it is a role itself: some providers send a user's only role so.
+func (p *policy) rolesOf(claim rolesClaim) []string {
+	names := slices.Clone(claim.names)
+	if p.noSplit || p.roles[claim.text] != nil {
+		names = append(names, claim.text)
+	} else {
+		names = append(names, strings.Fields(claim.text)...)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return p.roles[name] == nil })
+}
+
 // applyRoles adds the permissions of a token's roles to its cap.
 func (p *policy) applyRoles(c *claims) {
-	for _, role := range c.roles {
+	for _, role := range p.rolesOf(c.roles) {
 		for pattern, names := range p.roles[role] {
 			if c.Cap == nil {
 				c.Cap = capJSON{}

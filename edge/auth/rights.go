@@ -209,13 +209,21 @@ func errorDetail(err error) string {
 // IsRevoked reports whether the principal's key was removed or its token revoked.
 func (p *Principal) IsRevoked() bool { return p.Key.isRemoved() || p.IsTokenRevoked() }
 
-// IsCurrent reports whether the principal's credential would identify it again now.
-func (p *Principal) IsCurrent(now time.Time) bool {
-	if p.Key.isRemoved() || p.Expired(now) || p.IsAPIKey() && !p.Expires.IsZero() && !now.Before(p.Expires) {
-		return false
+// Recheck returns an error unless the principal's credential would identify it again now. A step
+// that acts after waiting calls it. p may be nil.
+func (p *Principal) Recheck(now time.Time) error {
+	switch {
+	case p == nil:
+		return nil
+	case p.Key.isRemoved() && p.IsReplaced():
+		return protocol.Overloaded.Errorf("the API key's permissions changed while the request was in progress; nothing was done, send it again")
+	case p.Key.isRemoved():
+		return ErrRevoked()
+	case p.Expired(now), p.IsAPIKey() && !p.Expires.IsZero() && !now.Before(p.Expires): // only tokens have a leeway
+		return protocol.TokenExpired.Errorf("the token or API key has expired; get a new one")
 	}
 	_, err := p.auth.unlessRevoked(p)
-	return err == nil
+	return err
 }
 
 // IsReplaced reports whether the key is still there, but with other rights.

@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -104,7 +105,7 @@ func (p *Principal) ticketClaims(token []byte) []byte {
 	}
 	c := claims{names: settings.names}
 	_ = c.decode(token) // valid, because the token was verified
-	settings.applyRoles(&c)
+	c.Origin = settings.flatten(&c)
 	c.Rate = 0
 	for pattern, names := range c.Cap {
 		slices.Sort(names)
@@ -118,6 +119,51 @@ func (p *Principal) ticketClaims(token []byte) []byte {
 	e.SetEscapeHTML(false) // info must keep its length
 	_ = e.Encode(c)        // decoded JSON can be encoded
 	return text.Bytes()
+}
+
+// ticketOrigin says which settings a ticket's cap depends on, so that the settings at its use apply.
+type ticketOrigin struct {
+	CapClaim  string              `json:"cap_claim,omitempty"`
+	RoleClaim string              `json:"role_claim,omitempty"`
+	Roles     []string            `json:"roles,omitempty"`
+	Own       map[string][]string `json:"own,omitempty"` // for each pattern that a role extends, the token's own permissions
+}
+
+// flatten adds the permissions of a token's roles to its cap, where older releases expect them.
+func (p *policy) flatten(c *claims) ticketOrigin {
+	o := ticketOrigin{CapClaim: p.names.cap, Roles: p.rolesOf(c.roles), Own: capJSON{}}
+	own := maps.Clone(c.Cap)
+	p.applyRoles(c)
+	for pattern, names := range c.Cap {
+		if len(names) > len(own[pattern]) {
+			o.Own[pattern] = slices.Clone(own[pattern])
+		}
+	}
+	if o.CapClaim == "cap" {
+		o.CapClaim = ""
+	}
+	if len(o.Roles) == 0 {
+		return ticketOrigin{CapClaim: o.CapClaim}
+	}
+	o.RoleClaim = p.names.roles
+	return o
+}
+
+// unflatten reverses flatten. Claims that the node no longer reads grant nothing.
+func (p *policy) unflatten(ticket []byte, c *claims) {
+	var v struct {
+		Origin ticketOrigin `json:"pushd"`
+	}
+	_ = json.Unmarshal(ticket, &v) // a node has written it
+	if c.Cap != nil {
+		maps.Copy(c.Cap, v.Origin.Own)
+	}
+	if v.Origin.CapClaim != "" && v.Origin.CapClaim != p.names.cap {
+		c.Cap = nil
+	}
+	if v.Origin.RoleClaim == p.names.roles {
+		c.roles.names = v.Origin.Roles
+	}
 }
 
 // TicketHolder returns the principal of a ticket. It may only read, and is valid as long
@@ -160,6 +206,7 @@ func (a *Auth) holderNow(t *Ticket) (*Principal, error) {
 			if err := json.Unmarshal(t.claims, &c); err != nil {
 				return nil, a.tokenError(err)
 			}
+			a.policy.unflatten(t.claims, &c)
 			return a.principalOf(&c, k)
 		}
 	}

@@ -21,6 +21,10 @@ var errUnknownKey = errors.New("the token's key is not known yet")
 // errForged means that none of the node's keys has signed the token.
 var errForged = protocol.BadToken.Errorf("none of this node's keys has signed the token; check the signing key")
 
+// otherTokenTypes are values of typ for messages that identity providers sign with the keys of
+// their access tokens (RFC 8725 §3.11).
+var otherTokenTypes = []string{"logout+jwt", "secevent+jwt", "token-introspection+jwt"}
+
 // newParser returns a parser of tokens, and a validator of their claims.
 func newParser(issuer, audience string) (*jwt.Parser, *jwt.Validator) {
 	o := []jwt.ParserOption{
@@ -51,6 +55,9 @@ func (a *Auth) verify(token string) (*Principal, error) {
 	}
 	if _, critical := t.Header["crit"]; critical {
 		return nil, protocol.BadToken.Errorf("the token's header has crit, which is not supported (RFC 7515)")
+	}
+	if kind, _ := t.Header["typ"].(string); slices.Contains(otherTokenTypes, strings.TrimPrefix(strings.ToLower(kind), "application/")) {
+		return nil, protocol.BadToken.Errorf("a token of the type %s does not authenticate a client; send an access token", kind)
 	}
 	key, err := a.keyOf(t)
 	if err != nil {
