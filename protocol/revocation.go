@@ -1,6 +1,11 @@
 package protocol
 
-import "time"
+import (
+	"regexp"
+	"strings"
+	"time"
+	"unicode"
+)
 
 // RevocationsTopic is the name on which the admin permission allows managing revocations. It stores no events.
 const RevocationsTopic = "$revocations"
@@ -17,6 +22,25 @@ type Revocation struct {
 	Before time.Time `json:"before,omitzero"`
 	// Until is when the revocation expires. Zero means never.
 	Until time.Time `json:"until,omitzero"`
+}
+
+var (
+	tokenForm  = regexp.MustCompile(`eyJ[\w-]+\.eyJ[\w-]+\.[\w-]`)
+	apiKeyForm = regexp.MustCompile(`\bpk_[\w-]{43}$`)
+)
+
+// CheckID returns a [BadRequest] error if the subject or token ID is almost certainly not the one
+// that its author meant, so that a new revocation would match no token.
+func (r Revocation) CheckID() error {
+	switch id := r.Subject + r.TokenID; {
+	case tokenForm.MatchString(id):
+		return BadRequest.Errorf("this is a whole token; send the value of its claim jti, or of sub to revoke all of the user's tokens")
+	case apiKeyForm.MatchString(id):
+		return BadRequest.Errorf("this is an API key; to revoke it, delete its line from the file in --auth-keys-file")
+	case strings.ContainsFunc(id, func(c rune) bool { return unicode.IsControl(c) || c == '\ufeff' }):
+		return BadRequest.Errorf("the sub or jti %s contains a line end, another control character or a byte order mark; remove it", Quote(id))
+	}
+	return nil
 }
 
 // RevocationList is the response to GET /v1/revocations.

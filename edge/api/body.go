@@ -61,6 +61,17 @@ func decodeStrict(body []byte, v any, what, like string) error {
 	return nil
 }
 
+// idText is the ID of a user, an account or a token: a JSON string, or a whole number of any size.
+type idText string
+
+func (id *idText) UnmarshalJSON(b []byte) error {
+	if len(bytes.Trim(b, "-0123456789")) == 0 {
+		*id = idText(b)
+		return nil
+	}
+	return json.Unmarshal(b, (*string)(id))
+}
+
 // readJSON reads a body that is one JSON object. like is an example for errors.
 func readJSON(w http.ResponseWriter, r *http.Request, v any, like string) error {
 	body, err := readBody(w, r, maxWebhookBody)

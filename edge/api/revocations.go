@@ -53,6 +53,9 @@ func (a revocationsAPI) create(w http.ResponseWriter, r *http.Request) error {
 	for _, item := range list {
 		time.Sleep(min(time.Until(item.Before), maxCutOffAhead))
 	}
+	if err := PrincipalOf(r).Recheck(time.Now()); err != nil {
+		return err
+	}
 	stored, err := a.Add(context.WithoutCancel(r.Context()), list) // a logout handler may not wait for the response
 	switch {
 	case err != nil:

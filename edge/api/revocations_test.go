@@ -20,7 +20,7 @@ func TestInvalidRevocationsAreExplained(t *testing.T) {
 		``:                                  "must have the form",
 		`{"sub":""}`:                        "exactly one",
 		`{"sub":"a","jti":"b"}`:             "exactly one",
-		`{"sub":7}`:                         "sub",
+		`{"sub":7.5}`:                       "sub",
 		`{"user":"a"}`:                      "user",
 		`{"sub":"a","until":3600}`:          "in the past",
 		`{"sub":"a","until":0}`:             "until",

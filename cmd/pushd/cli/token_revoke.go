@@ -49,6 +49,9 @@ func revokeTokens(c *cli.Context, cl *client.Client, p *printer) error {
 	if err != nil {
 		return err
 	}
+	if err := r.CheckID(); err != nil { // older nodes accept it
+		return &usage{err.(*protocol.Error).Detail, helpFor(c)}
+	}
 	if c.IsSet("until") {
 		if r.Until, err = input.Time(c.String("until")); err != nil {
 			d, notDuration := input.Duration(c.String("until"))
