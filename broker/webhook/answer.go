@@ -33,6 +33,7 @@ type result struct {
 	verdict    outcome
 	blamed     bool // the failure is certainly the endpoint's fault, not the event's
 	blocked    bool // the address is not allowed: nothing was sent
+	byProxy    bool // the outbound proxy has failed
 	status     int  // 0: there was no answer
 	reason     string
 	retryAfter time.Duration
@@ -41,6 +42,8 @@ type result struct {
 	gap        protocol.Gap // that the request told of; zero: none
 	took       time.Duration
 	at         time.Time
+
+	unconcealed *result // for admins; nil: nothing is concealed
 }
 
 // interpretAnswer returns what an HTTP answer means. Only 2xx is success, whatever the body says.

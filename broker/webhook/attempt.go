@@ -26,6 +26,16 @@ type job struct {
 	gaps     bool // the endpoint has to be told of gaps
 }
 
+// send makes a request to a webhook's endpoint. If the webhook has an owner, who can read the result in many places,
+// the result does not describe the operator's network.
+func (d *Dispatcher) send(ctx context.Context, method string, to *target, o *outgoing) result {
+	r := d.exchange(o.request(ctx, method, to, d.now()))
+	if to.hook.Spec.Owner == "" || r.verdict == delivered {
+		return r
+	}
+	return d.conceal(to, r)
+}
+
 // exchange sends a request and reads the answer. Once there is a status, it decides, even if the rest can not be
 // read.
 func (d *Dispatcher) exchange(req *http.Request) (r result) {
@@ -55,6 +65,7 @@ func readAnswer(body io.ReadCloser) []byte {
 // noAnswer returns the result of a request that was not answered.
 func noAnswer(err error) result {
 	r := result{verdict: failed, blamed: true, reason: shorten(err.Error(), 300), blocked: errors.Is(err, errBlocked)}
+	_, r.byProxy = errors.AsType[proxyError](err)
 	if timeout, ok := errors.AsType[net.Error](err); errors.Is(err, context.DeadlineExceeded) || ok && timeout.Timeout() {
 		r.reason = fmt.Sprintf("no response within %v", attemptTimeout)
 	}
@@ -90,7 +101,7 @@ func (d *Dispatcher) attempt(j job) (*broker.Record, result) {
 		o.header["Pushd-Replay"] = []string{"1"}
 	}
 	span := d.startSpan(ctx, o.header)
-	r := d.exchange(o.request(ctx, http.MethodPost, j.to, d.now()))
+	r := d.send(ctx, http.MethodPost, j.to, &o)
 	r.gap = gap
 	if r.status == 0 && j.ctx.Err() != nil {
 		r.verdict = canceled

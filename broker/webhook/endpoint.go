@@ -50,6 +50,7 @@ type endpoint struct {
 	lastError string
 	lastGood  time.Time
 	deadFull  time.Time // when a full dead-letter topic was last logged
+	concealed time.Time // when a failure that is concealed from the owner was last logged
 }
 
 // host is one host and port. All endpoints there share its limit.

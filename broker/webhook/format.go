@@ -21,6 +21,8 @@ type Format struct {
 	// nil for a test request. Content-Type defaults to application/json. A nil body skips the event. An error counts
 	// as a failed attempt, which is retried.
 	Encode func(topics []string, e *protocol.Event) (body []byte, header http.Header, err error)
+	// Types are the only event types that the format sends. nil means any.
+	Types []string
 }
 
 // formats are the registered formats by name.
@@ -46,6 +48,17 @@ func (all formats) check(s *protocol.WebhookSpec, supported func() bool) error {
 		return protocol.UpgradePending.Errorf("format %q needs every node to be upgraded; retry when the upgrade is complete", s.Format)
 	case f.Check != nil:
 		return f.Check(s.Topics)
+	}
+	return nil
+}
+
+// checkTypes refuses a type or pattern that selects nothing in the spec's format. Stored ones are accepted.
+func (all formats) checkTypes(s *protocol.WebhookSpec, stored []string) error {
+	known := all[s.Format].Types
+	for _, term := range s.Types {
+		if known != nil && !slices.Contains(stored, term) && !slices.ContainsFunc(known, protocol.NewTypeFilter([]string{term}).Match) {
+			return protocol.BadEventType.Errorf("types: %s matches no event of the format %s; its events are %s", protocol.Quote(term), s.Format, strings.Join(known, ", "))
+		}
 	}
 	return nil
 }

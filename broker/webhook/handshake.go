@@ -78,7 +78,7 @@ func (h *handshake) challenge() result {
 func (h *handshake) send(method string, o outgoing) result {
 	ctx, cancel := context.WithTimeout(h.d.running, attemptTimeout)
 	defer cancel()
-	return h.d.exchange(o.request(ctx, method, h.to, h.d.now()))
+	return h.d.send(ctx, method, h.to, &o)
 }
 
 // allowedRate converts requests per minute to requests per second.

@@ -74,16 +74,30 @@ func newProxyTransport(g guard, proxy string, secure *tls.Config) *proxyTranspor
 // RoundTrip forwards plain HTTP if the proxy cannot be led to a forbidden address by DNS, and tunnels everything else.
 func (p *proxyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if p.invalid != nil {
-		return nil, p.invalid
+		return nil, proxyError{p.invalid}
 	}
-	if _, err := netip.ParseAddr(r.URL.Hostname()); r.URL.Scheme != "http" || err != nil && !p.guard.private {
+	if !p.forwards(r.URL) {
 		return p.tunneled.RoundTrip(r)
 	}
 	if _, err := p.destinations(r.Context(), r.URL); err != nil {
 		return nil, err
 	}
-	return p.forwarded.RoundTrip(r)
+	resp, err := p.forwarded.RoundTrip(r)
+	if err != nil {
+		return nil, proxyError{err}
+	}
+	return resp, nil
 }
+
+func (p *proxyTransport) forwards(u *url.URL) bool {
+	_, err := netip.ParseAddr(u.Hostname())
+	return u.Scheme == "http" && (err == nil || p.guard.private)
+}
+
+// proxyError is a failure between the node and its proxy.
+type proxyError struct{ error }
+
+func (e proxyError) Unwrap() error { return e.error }
 
 func (p *proxyTransport) CloseIdleConnections() {
 	p.tunneled.CloseIdleConnections()
@@ -140,7 +154,7 @@ func (p *proxyTransport) dial(ctx context.Context, _, address string) (net.Conn,
 			return c, nil
 		}
 	}
-	return nil, fmt.Errorf("proxy %s: %w", p.url.Host, err)
+	return nil, proxyError{fmt.Errorf("proxy %s: %w", p.url.Host, err)}
 }
 
 func (p *proxyTransport) tunnel(ctx context.Context, to string) (net.Conn, error) {

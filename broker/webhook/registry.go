@@ -102,5 +102,8 @@ func (r Registry) add(ctx context.Context, w *catalog.Webhook, after string) err
 	if err := r.begin(ctx, w, broker.ConsumerQuery{ID: w.ID, Epoch: w.Epoch, After: after}); err != nil {
 		return err
 	}
+	if err := callerOf(ctx).check(w); err != nil {
+		return err
+	}
 	return r.put(ctx, catalog.PutWebhook{Webhook: w})
 }

@@ -74,7 +74,7 @@ func (r *replay) start(ctx context.Context) (started bool, err error) {
 		return false, err
 	}
 	begun := r.d.begin(ctx, r.hook, r.query) // after a failure, the partitions that succeeded still have to load it
-	err = r.d.change(context.WithoutCancel(ctx), r.id, func(w *catalog.Webhook) error {
+	err = r.d.change(withoutCaller(ctx), r.id, func(w *catalog.Webhook) error {
 		started = w.Epoch-r.hook.Epoch < r.slots
 		return nil
 	})

@@ -95,9 +95,9 @@ func (d *Dispatcher) everywhere(ctx context.Context, q broker.ConsumerQuery) ([]
 	return askPartitions(ctx, d.broker, q, partitions)
 }
 
-// find returns a registration, which may just have been made on another node.
+// find returns a registration, which may just have been made on another node. An owner finds only their own.
 func (d *Dispatcher) find(ctx context.Context, id string) (*catalog.Webhook, error) {
-	if w := d.node.NewestCatalog(ctx).Webhook(id); w != nil {
+	if w := d.node.NewestCatalog(ctx).Webhook(id); w != nil && callerOf(ctx).sees(w) {
 		return w, nil
 	}
 	return nil, errNoSuchWebhook(id)
@@ -188,7 +188,7 @@ func (d *Dispatcher) List(ctx context.Context, after string, limit int) (protoco
 // called again with the newer one.
 func (d *Dispatcher) change(ctx context.Context, id string, edit func(w *catalog.Webhook) error) error {
 	for range changeTries {
-		w, err := d.find(ctx, id)
+		w, err := d.findToAct(ctx, id)
 		if err != nil {
 			return err
 		}
@@ -229,6 +229,11 @@ func (d *Dispatcher) Patch(ctx context.Context, id string, p protocol.WebhookPat
 		if err := d.checkSpec(&w.Spec, before.Types); err != nil {
 			return err
 		}
+		if w.Spec.Format != before.Format {
+			if err := d.formats.checkTypes(&w.Spec, nil); err != nil {
+				return err
+			}
+		}
 		reverify(w, &before, d.options.NoVerify)
 		revision = w.Revision
 		return d.node.Catalog().CheckWebhookLimits(w)
@@ -260,7 +265,7 @@ func (d *Dispatcher) Resume(ctx context.Context, id string) (protocol.Webhook, e
 
 // Delete removes a webhook.
 func (d *Dispatcher) Delete(ctx context.Context, id string) error {
-	w, err := d.find(ctx, id)
+	w, err := d.findToAct(ctx, id)
 	if err != nil {
 		return err
 	}

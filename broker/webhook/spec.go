@@ -42,7 +42,7 @@ func (d *Dispatcher) checkSpec(s *protocol.WebhookSpec, storedTypes []string) er
 	if _, err := protocol.ParseSelectors(s.Topics); err != nil {
 		return err
 	}
-	if err := d.checkURL(s.URL); err != nil {
+	if err := d.checkURL(s.URL, s.Owner); err != nil {
 		return err
 	}
 	if err := checkHeaders(s.Headers); err != nil {
@@ -56,7 +56,7 @@ func (d *Dispatcher) checkSpec(s *protocol.WebhookSpec, storedTypes []string) er
 	} else if !d.options.Upgraded() {
 		return protocol.UpgradePending.Errorf(`"verify": false needs every node to be upgraded; retry when the upgrade is complete`)
 	}
-	return cmp.Or(checkLimits(s), checkMaxAge(s), checkTypes(s, storedTypes, d.options.Upgraded()))
+	return cmp.Or(checkLimits(s), checkMaxAge(s), checkTypes(s, storedTypes, d.options.Upgraded()), d.formats.checkTypes(s, storedTypes))
 }
 
 // checkOwner validates an owner, which is compared with a token's sub byte for byte.
@@ -121,7 +121,7 @@ func checkTypes(s *protocol.WebhookSpec, stored []string, upgraded bool) error {
 	return nil
 }
 
-func (d *Dispatcher) checkURL(text string) error {
+func (d *Dispatcher) checkURL(text, owner string) error {
 	u, err := url.Parse(text)
 	switch {
 	case text == "":
@@ -140,7 +140,9 @@ func (d *Dispatcher) checkURL(text string) error {
 		return protocol.BadRequest.Errorf("url: the port must be 1 to 65535")
 	}
 	if at, err := netip.ParseAddrPort(hostPort(u)); err == nil {
-		if err := d.guard.check(at); err != nil {
+		if err := d.guard.check(at); err != nil && owner != "" {
+			return protocol.BadRequest.Errorf("url: %s", reasonBlocked)
+		} else if err != nil {
 			return protocol.BadRequest.Errorf("url: %v", err)
 		}
 	}

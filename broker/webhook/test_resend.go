@@ -45,7 +45,7 @@ func (d *Dispatcher) Resend(ctx context.Context, id string, what protocol.Webhoo
 
 // sendOnce sends one request to a webhook, whatever state that is in.
 func (d *Dispatcher) sendOnce(ctx context.Context, id string, compose func(*catalog.Webhook) (outgoing, error)) (protocol.WebhookTest, error) {
-	w, err := d.find(ctx, id)
+	w, err := d.findToAct(ctx, id)
 	if err != nil {
 		return protocol.WebhookTest{}, err
 	}
@@ -66,12 +66,15 @@ func (d *Dispatcher) sendOnce(ctx context.Context, id string, compose func(*cata
 	if err := d.formats.apply(&o, &w.Spec); err != nil {
 		return protocol.WebhookTest{Error: err.Error()}, nil
 	}
-	r := d.exchange(o.request(ctx, http.MethodPost, t, d.now()))
+	r := d.send(ctx, http.MethodPost, t, &o)
 	d.mu.Lock()
 	if e := d.endpoints[id]; e != nil && o.event != nil {
 		d.logged += e.log.add(newLogged(o.event, w.Spec.URL, 1, &r), d.logged >= maxAllLogged)
 	}
 	d.mu.Unlock()
+	if r.unconcealed != nil && callerOf(ctx).owner == "" {
+		r = *r.unconcealed
+	}
 	v := protocol.WebhookTest{Delivered: r.verdict == delivered, Error: r.reason, DurationMS: r.took.Milliseconds(), Body: shorten(string(r.body), keptAnswer)}
 	if r.status != 0 {
 		v.Status = &r.status

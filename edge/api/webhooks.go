@@ -125,12 +125,10 @@ func (a webhooksAPI) checkPatch(ctx context.Context, p *auth.Principal, id strin
 	return nil
 }
 
-// resume serves POST …/resume. An owner who has lost the permission on a topic cannot restart its deliveries.
+// resume serves POST …/resume. Restarting deliveries needs the permission on their topics.
 func (a webhooksAPI) resume(w http.ResponseWriter, r *http.Request) error {
-	if s := scopeOf(r); s != nil {
-		if err := a.mayRead(PrincipalOf(r), s.spec.Topics, "latest"); err != nil {
-			return err
-		}
+	if err := a.checkTopics(r, "latest"); err != nil {
+		return err
 	}
 	return aboutWebhook(a, Webhooks.Resume)(w, r)
 }

@@ -21,6 +21,10 @@ func (a webhooksAPI) backupRoute() Route {
 				return err
 			}
 			if backups, ok := a.Webhooks.(webhookBackups); ok {
+				r, err := a.scope(r, "")
+				if err != nil {
+					return err
+				}
 				return serve(backups, w, r)
 			}
 			return errUnsupported("webhook backups")

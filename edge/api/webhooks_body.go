@@ -22,20 +22,22 @@ func (s *scalarText) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// webhookHeaders is an object of strings. It also accepts [], which is how PHP encodes an empty map.
+// webhookHeaders is an object of strings, in which null omits a header. It also accepts [], which is how PHP encodes an empty map.
 type webhookHeaders map[string]string
 
 func (h *webhookHeaders) UnmarshalJSON(b []byte) error {
 	if string(b) == "null" || string(bytes.Join(bytes.Fields(b), nil)) == "[]" {
 		return nil
 	}
-	var values map[string]scalarText
+	var values map[string]*scalarText
 	if json.Unmarshal(b, &values) != nil {
 		return errors.New(`headers must be an object of strings, such as {"X-Shop":"3"}`)
 	}
 	*h = make(webhookHeaders, len(values))
 	for name, value := range values {
-		(*h)[name] = string(value)
+		if value != nil {
+			(*h)[name] = string(*value)
+		}
 	}
 	return nil
 }
@@ -54,9 +56,10 @@ func readWebhookSpec(w http.ResponseWriter, r *http.Request) (protocol.WebhookSp
 		protocol.WebhookSpec
 		Headers webhookHeaders `json:"headers"`
 		After   scalarText     `json:"after"`
+		Owner   idText         `json:"owner"`
 	}
 	err := readWebhookJSON(w, r, &body, "WebhookSpec", `{"url":"https://example.com/hook","topics":["orders.**"]}`)
-	body.WebhookSpec.Headers, body.WebhookSpec.After = body.Headers, string(body.After)
+	body.WebhookSpec.Headers, body.WebhookSpec.After, body.WebhookSpec.Owner = body.Headers, string(body.After), string(body.Owner)
 	return body.WebhookSpec, err
 }
 
@@ -64,9 +67,10 @@ func readWebhookPatch(w http.ResponseWriter, r *http.Request) (protocol.WebhookP
 	var body struct {
 		protocol.WebhookPatch
 		Headers *webhookHeaders `json:"headers"`
+		Owner   *idText         `json:"owner"`
 	}
 	err := readWebhookJSON(w, r, &body, "WebhookPatch", `{"url":"https://example.com/other"}`)
-	body.WebhookPatch.Headers = (*map[string]string)(body.Headers)
+	body.WebhookPatch.Headers, body.WebhookPatch.Owner = (*map[string]string)(body.Headers), (*string)(body.Owner)
 	return body.WebhookPatch, err
 }
 

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"net/http"
 	"path"
 	"slices"
@@ -12,7 +14,10 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-const webhooksTopic = "$webhooks"
+const (
+	webhooksTopic = "$webhooks"
+	webhookTries  = 8 // runs of a handler whose webhook keeps changing
+)
 
 // webhookRegistry is a [Webhooks] that supports owners, list filters and dead letters.
 type webhookRegistry interface {
@@ -35,30 +40,80 @@ func scopeOf(r *http.Request) *ownerScope {
 	return s
 }
 
-// authorized wraps every handler below /v1/webhooks. It admits admins, and owners to their own webhooks.
+// guardedWebhooks is a [Webhooks] that checks a request in the step that acts.
+type guardedWebhooks interface {
+	Guard(ctx context.Context, owner string, mayAct func(current *protocol.WebhookSpec) error) context.Context
+}
+
+var errWebhookChanged = protocol.Conflict.Errorf("the webhook is being modified concurrently; retry")
+
+// authorized wraps every handler below /v1/webhooks. It admits admins, and owners to their own webhooks. If the
+// webhook changes between a handler's permission checks and its action, the handler runs again.
 func (a webhooksAPI) authorized(next Handler) Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		who := PrincipalOf(r)
-		err := who.Require(auth.Admin, webhooksTopic)
-		switch {
-		case err == nil:
-			return next(w, r)
-		case a.registry == nil || who.Require(auth.Own, webhooksTopic) != nil:
+		owner, err := a.ownerOf(who)
+		if err != nil {
 			return err
-		case who.Subject == "":
-			return protocol.Forbidden.Errorf("the own permission needs a token with a sub, which identifies the owner")
 		}
-		s := &ownerScope{owner: who.Subject}
-		if id := r.PathValue("id"); id != "" {
-			if s.spec, s.verified, err = a.registry.Lookup(r.Context(), id, s.owner); err != nil {
+		if who == nil || a.registry == nil {
+			return next(w, r)
+		}
+		var body []byte
+		if r.Method == http.MethodPost || r.Method == http.MethodPatch {
+			if body, err = readBody(w, r, maxWebhookBody); err != nil {
 				return err
 			}
 		}
-		if err := s.limitOutbound(who, r); err != nil {
-			return err
+		for range webhookTries {
+			var scoped *http.Request
+			if scoped, err = a.scope(r, owner); err == nil {
+				scoped.Body = io.NopCloser(bytes.NewReader(body))
+				err = next(w, scoped)
+			}
+			if err != error(errWebhookChanged) {
+				break
+			}
 		}
-		return next(w, r.WithContext(context.WithValue(r.Context(), ownerScopeKey{}, s)))
+		return err
 	}
+}
+
+// ownerOf returns the owner whose webhooks a client may manage, "" for an admin.
+func (a webhooksAPI) ownerOf(who *auth.Principal) (string, error) {
+	switch err := who.Require(auth.Admin, webhooksTopic); {
+	case err == nil, a.registry == nil, who.Require(auth.Own, webhooksTopic) != nil:
+		return "", err
+	case who.Subject == "":
+		return "", protocol.Forbidden.Errorf("the own permission needs a token with a sub, which identifies the owner")
+	}
+	return who.Subject, nil
+}
+
+// scope returns a copy of a request that acts only while its credential is valid, and while the settings on which
+// permissions depend are as they are now.
+func (a webhooksAPI) scope(r *http.Request, owner string) (_ *http.Request, err error) {
+	ctx, who, id, s := r.Context(), PrincipalOf(r), r.PathValue("id"), &ownerScope{owner: owner}
+	if id != "" {
+		if s.spec, s.verified, err = a.registry.Lookup(ctx, id, owner); err != nil {
+			return nil, err
+		}
+	}
+	if owner != "" {
+		if err := s.limitOutbound(who, r); err != nil {
+			return nil, err
+		}
+		ctx = context.WithValue(ctx, ownerScopeKey{}, s)
+	}
+	if hooks, ok := a.Webhooks.(guardedWebhooks); ok {
+		ctx = hooks.Guard(ctx, owner, func(now *protocol.WebhookSpec) error {
+			if then := &s.spec; id != "" && (now.URL != then.URL || now.Format != then.Format || !slices.Equal(now.Topics, then.Topics)) {
+				return errWebhookChanged
+			}
+			return who.Recheck(time.Now())
+		})
+	}
+	return r.WithContext(ctx), nil
 }
 
 // limitOutbound keeps an owner from flooding a third party with tests, or with the handshakes that changes trigger.
