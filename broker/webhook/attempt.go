@@ -115,6 +115,11 @@ func (d *Dispatcher) gapHeader(e *endpoint, topic string, h http.Header) protoco
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	g, ok := e.gaps[topic]
+	for i := 0; !ok && i < len(e.selectors); i++ { // a gap of unknown topics is kept under its pattern
+		if e.selectors[i].Match(topic) {
+			g, ok = e.gaps[e.selectors[i].String()]
+		}
+	}
 	if ok {
 		h["Pushd-Gap"] = []string{fmt.Sprintf("%d-%d; reason=%s", g.From, g.To, g.Reason)}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol/input"
 )
 
@@ -46,9 +47,11 @@ type Options struct {
 
 	// CatchUp returns nil once Node.Catalog has every change acknowledged before the call. nil: it always has.
 	CatchUp func(ctx context.Context) error
-	// Upgraded reports whether every node supports type patterns, the verify field and concurrent replays. nil: all do.
+	// Protocol returns the peer protocol version that all nodes speak. nil: that of this build.
+	Protocol func() uint8
+	// Upgraded reports whether every node supports type patterns, the verify field and concurrent replays. nil: by Protocol.
 	Upgraded func() bool
-	// Applications reports whether every node supports owners and registered formats. nil: all do.
+	// Applications reports whether every node supports owners and registered formats. nil: by Protocol.
 	Applications func() bool
 	// Formats are additional values of a webhook's format, by name. Every node needs the same ones.
 	Formats map[string]Format
@@ -112,10 +115,10 @@ func New(o Options) *Dispatcher {
 		d.options.CatchUp = func(context.Context) error { return nil }
 	}
 	if o.Upgraded == nil {
-		d.options.Upgraded = func() bool { return true }
+		d.options.Upgraded = func() bool { return internode.Level(o.Protocol).Has(internode.WebhookOptions) }
 	}
 	if o.Applications == nil {
-		d.options.Applications = func() bool { return true }
+		d.options.Applications = func() bool { return internode.Level(o.Protocol).Has(internode.WebhookOwners) }
 	}
 	d.confirmer = confirmer{d: d, turn: make(chan struct{}, 1)}
 	d.guard = guard{private: o.AllowPrivate, own: o.Own}
