@@ -59,6 +59,7 @@ func cgroupMemory(root fs.FS) int64 {
 			continue
 		}
 		for dir := path.Join(mount, path.Clean("/"+group)); strings.HasPrefix(dir, mount); dir = path.Dir(dir) {
+			limit = min(limit, hierarchicalMemory(root, dir))
 			for _, file := range files {
 				text, _ := fs.ReadFile(root, path.Join(dir, file))
 				if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && n > 0 {
@@ -66,6 +67,18 @@ func cgroupMemory(root fs.FS) int64 {
 				}
 			}
 		}
+	}
+	return limit
+}
+
+// hierarchicalMemory returns the limit that cgroup v1 reports for a group and all its ancestors,
+// including those that are not mounted, as on Amazon ECS.
+func hierarchicalMemory(root fs.FS, dir string) int64 {
+	stat, _ := fs.ReadFile(root, path.Join(dir, "memory.stat"))
+	_, rest, _ := strings.Cut(string(stat), "hierarchical_memory_limit ")
+	var limit int64
+	if _, err := fmt.Sscan(rest, &limit); err != nil || limit <= 0 {
+		return noCgroupLimit
 	}
 	return limit
 }

@@ -64,3 +64,11 @@ func TestPhysicalMemoryAppliesWithoutALowerCgroupLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLimitOfAnUnmountedParentAppliesInCgroupV1(t *testing.T) {
+	root := cgroupFS("4:memory:/ecs/task/container\n", "memory/memory.limit_in_bytes=9223372036854771712")
+	root["sys/fs/cgroup/memory/memory.stat"] = &fstest.MapFile{Data: []byte("cache 7\nhierarchical_memory_limit 500\nhierarchical_memsw_limit 100\n")}
+	if got := cgroupMemory(root); got != 500 {
+		t.Errorf("got %d, want 500", got)
+	}
+}
