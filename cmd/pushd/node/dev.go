@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/edge/pusher"
 )
 
@@ -23,6 +23,17 @@ type DevConfig struct {
 	Version string
 	Program string       // what a person types for this program; "" means pushctl
 	Log     *slog.Logger // nil discards
+
+	// Settings apply to every node, except those that name one node, which apply to the first.
+	// DataDir and Join are ignored. nil means [DevSettings].
+	Settings *Config
+	// Auth requires tokens and prints some. It generates a secret unless Settings name a key file.
+	Auth bool
+}
+
+// DevSettings returns the defaults of a development cluster: webhooks may call any endpoint.
+func DevSettings() Config {
+	return Config{WebhookAllowPrivate: true, WebhookAllowHTTP: true, WebhookNoVerify: true}
 }
 
 const maxDevNodes = 9 // their ports lie 10 apart, below 7440
@@ -39,7 +50,14 @@ func RunDev(ctx context.Context, cfg DevConfig) error {
 		return fmt.Errorf("create a data directory: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	nodes, err := startDev(ctx, cfg, dir)
+	first := cfg.firstNode()
+	var login devLogin
+	if cfg.Auth {
+		if login, err = newDevLogin(&first, dir); err != nil {
+			return err
+		}
+	}
+	nodes, err := startDev(ctx, first, cfg.Nodes, dir)
 	defer stopDev(nodes)
 	if ctx.Err() != nil {
 		return nil // asked to end before all were ready
@@ -47,19 +65,33 @@ func RunDev(ctx context.Context, cfg DevConfig) error {
 	if err != nil {
 		return err
 	}
-	printDev(cfg, nodes, time.Since(started))
+	printDev(cfg, first, login, nodes, time.Since(started))
 	return waitDev(ctx, nodes)
 }
 
-func startDev(ctx context.Context, cfg DevConfig, dir string) (nodes []*Node, err error) {
-	for i := range cfg.Nodes {
-		name := fmt.Sprintf("n%d", i+1)
-		c := Config{
-			NodeName: name, DataDir: filepath.Join(dir, name), PortOffset: cfg.Ports + 10*i, Version: cfg.Version, Log: cfg.Log,
-			WebhookAllowPrivate: true, WebhookAllowHTTP: true, WebhookNoVerify: true, PusherApps: []pusher.App{demoApp()},
-		}
+// firstNode returns the settings of the node that bootstraps the cluster.
+func (cfg DevConfig) firstNode() Config {
+	c := DevSettings()
+	if cfg.Settings != nil {
+		c = *cfg.Settings
+	}
+	c.NodeName, c.Join, c.Version, c.Log = cmp.Or(c.NodeName, "n1"), nil, cfg.Version, cfg.Log
+	c.PortOffset += cfg.Ports
+	if cfg.servesDemoApp() {
+		c.PusherApps = []pusher.App{demoApp()}
+	}
+	return c
+}
+
+func startDev(ctx context.Context, first Config, count int, dir string) (nodes []*Node, err error) {
+	for i := range count {
+		c, name := first, fmt.Sprintf("n%d", i+1)
+		c.DataDir, c.PortOffset = filepath.Join(dir, name), first.PortOffset+10*i
 		if i > 0 {
-			c.Join = []string{nodes[0].GossipAddr()}
+			c.NodeName, c.Join = name, []string{nodes[0].GossipAddr()}
+			c.ClientAddr, c.PeerAddr, c.GossipAddr, c.AdvertiseAddr, c.HealthAddr, c.ClientSocket, c.ClientSocketMode = "", "", "", "", "", "", ""
+		} else if count > 1 && c.Role == placement.RoleEdge {
+			c.Role = "" // one node must store the events
 		}
 		n, err := Start(ctx, c)
 		if err != nil {
@@ -102,45 +134,10 @@ func waitDev(ctx context.Context, nodes []*Node) error {
 	return nil
 }
 
-func printDev(cfg DevConfig, nodes []*Node, took time.Duration) {
-	out, program := cfg.Out, cmp.Or(cfg.Program, "pushctl")
-	first, last := nodes[0].ClientURL(), nodes[len(nodes)-1].ClientURL()
-	plural := ""
-	if len(nodes) > 1 {
-		plural = "s"
-	}
-	_, _ = fmt.Fprintf(out, `%d node%s, data in a temporary directory (removed on exit)
-
-  console    %s/console/
-  subscribe  curl -N -H 'Accept: text/event-stream' %s/v1/topics/hello/events
-  publish    curl -d 'hi' %s/v1/topics/hello/events
-  poll       curl '%s/v1/topics/hello/events?wait=25s'
-  or         %s subscribe --server %s hello
-             %s publish --server %s hello 'hi'
-`, len(nodes), plural, first, last, first, last, program, last, program, first)
-	for _, n := range nodes[1:] {
-		_, _ = fmt.Fprintf(out, "  also       %s\n", n.ClientURL())
-	}
-	printDemoApp(out, nodes[0])
-	_, _ = fmt.Fprintf(out, "\nready in %.1f s (Ctrl-C stops; listening on loopback only)\n", took.Seconds())
+// servesDemoApp is false beyond loopback, because the app's credentials are published.
+func (cfg DevConfig) servesDemoApp() bool {
+	c := cfg.Settings
+	return c == nil || len(c.PusherApps) == 0 && loopback(c.withDefaults().ClientAddr)
 }
 
-// demoApp has published credentials, so only a cluster on loopback may serve it.
 func demoApp() pusher.App { return pusher.App{ID: "app-id", Key: "app-key", Secret: "app-secret"} }
-
-func printDemoApp(out io.Writer, n *Node) {
-	host, port, _ := net.SplitHostPort(n.clients.Addr().String()) // a listener's address has both
-	app := demoApp()
-	_, _ = fmt.Fprintf(out, `
-Pusher demo app
-
-  pusher-js  new Pusher('%[2]s', {wsHost: '%[4]s', wsPort: %[5]s, forceTLS: false, enabledTransports: ['ws', 'wss'], cluster: 'mt1'})
-  Laravel    BROADCAST_CONNECTION=pusher
-             PUSHER_APP_ID=%[1]s
-             PUSHER_APP_KEY=%[2]s
-             PUSHER_APP_SECRET=%[3]s
-             PUSHER_HOST=%[4]s
-             PUSHER_PORT=%[5]s
-             PUSHER_SCHEME=http
-`, app.ID, app.Key, app.Secret, host, port)
-}
