@@ -34,15 +34,21 @@ func NewKey() string {
 	return base64.StdEncoding.EncodeToString(key)
 }
 
-// ParseKeys reads one key per line. It ignores blank lines and comments, which start
-// with #, and accepts the encodings of [input.Text].
+// ParseKeys reads one key per line. It follows the rules of [input.SecretLines] and
+// [input.ParseStoredSecret], and accepts the encodings of [input.Text].
 func ParseKeys(text []byte) (keys Keys, err error) {
 	if text, err = input.Text(text); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBadKey, err)
 	}
-	for number, line := range input.Lines(text) {
-		line, _, _ = strings.Cut(line, "#") // base64 has no #
-		key, err := base64.StdEncoding.DecodeString(input.Trim(line))
+	for number, line := range input.SecretLines(text) {
+		if line, _, _ = strings.Cut(line, "#"); line == "" { // base64 has no #
+			continue
+		}
+		secret, err := input.ParseStoredSecret(line)
+		if err != nil {
+			return nil, fmt.Errorf("%w: line %d: %w", ErrBadKey, number, err)
+		}
+		key, err := base64.StdEncoding.DecodeString(secret.Reveal())
 		switch {
 		case err != nil || len(key) != keyBytes:
 			return nil, fmt.Errorf("%w: line %d is not %d bytes in base64; create a key with pushctl keygen", ErrBadKey, number, keyBytes)

@@ -14,7 +14,6 @@ const (
 	maxKeyFile     = 8 << 20 // bytes of a key file
 	maxJWKS        = 64 << 10
 	maxRemembered  = 4096                   // verified tokens in each of Auth.recent and Auth.older
-	minSecretBytes = 16                     // of an HS256 secret; below 32, which RFC 7518 demands, there is a warning
 	authLeeway     = 5 * time.Second        // difference between clocks that is tolerated
 	tokenNotice    = 30 * time.Second       // how long before its token expires a client is warned
 	keyFileEvery   = time.Second            // how often key files are checked for changes

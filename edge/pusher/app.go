@@ -1,6 +1,8 @@
 package pusher
 
 import (
+	"fmt"
+	"log/slog"
 	"path"
 	"slices"
 	"sync/atomic"
@@ -20,6 +22,16 @@ type App struct {
 	MaxConnections    int      // per node; 0 means no limit
 	Origins           []string // such as https://*.example.com, in lower case; empty allows all
 }
+
+// Format prints the app without its secret.
+func (a App) Format(f fmt.State, verb rune) {
+	type fields App
+	a.Secret = "xxxxx"
+	_, _ = fmt.Fprintf(f, fmt.FormatString(f, verb), fields(a))
+}
+
+// LogValue logs the app by its ID.
+func (a App) LogValue() slog.Value { return slog.StringValue(a.ID) }
 
 // allowsOrigin accepts clients without an Origin header, which are not browsers.
 func (a *App) allowsOrigin(origin string) bool {

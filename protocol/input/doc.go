@@ -6,6 +6,9 @@
 // values. An error gives the value, the cause and the accepted form; the caller adds
 // the name of the field or file.
 //
+// It is also the one reader of secrets. [ParseSecret] and its variants expand variables, skip
+// comments and reject placeholders, and return a [Secret], which cannot be printed.
+//
 // The package also watches files for changes and escapes untrusted text for terminals.
 // It imports only the standard library.
 package input

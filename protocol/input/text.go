@@ -12,8 +12,11 @@ import (
 )
 
 // ReadFile returns the contents of a text file, normalized by [Text]. Errors name the file.
-func ReadFile(path string) ([]byte, error) {
-	raw, err := ReadBytes(path)
+func ReadFile(path string) ([]byte, error) { return ReadFileAtMost(path, maxFileBytes) }
+
+// ReadFileAtMost is [ReadFile] with a lower limit in bytes, which is a multiple of 1 MiB.
+func ReadFileAtMost(path string, limit int) ([]byte, error) {
+	raw, err := readAtMost(path, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -25,15 +28,17 @@ func ReadFile(path string) ([]byte, error) {
 }
 
 // ReadBytes returns the unchanged contents of a file of at most 64 MiB.
-func ReadBytes(path string) ([]byte, error) {
+func ReadBytes(path string) ([]byte, error) { return readAtMost(path, maxFileBytes) }
+
+func readAtMost(path string, limit int) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
-	if len(raw) > maxFileBytes {
-		return nil, fmt.Errorf("%s is larger than %d MiB", path, maxFileBytes>>20)
+	raw, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	if len(raw) > limit {
+		return nil, fmt.Errorf("%s is larger than %d MiB", path, limit>>20)
 	}
 	return raw, err
 }

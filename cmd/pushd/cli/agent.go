@@ -106,8 +106,8 @@ func reloadAtHangup(ctx context.Context, c *cli.Context, n *node.Node, old *conf
 		}
 		fresh, err := readConfig(c)
 		if err == nil {
-			fresh.logWarnings(old.Log)
 			err = fresh.check()
+			fresh.logWarnings(old.Log)
 		}
 		if err != nil {
 			old.Log.Error("settings not reloaded; the old ones stay in use", "err", err)

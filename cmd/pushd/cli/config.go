@@ -51,8 +51,9 @@ func checkConfig(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	err = cfg.check()
 	problems := cfg.warnings
-	if err := cfg.check(); err != nil {
+	if err != nil {
 		problems = append(problems, err.Error())
 	}
 	if _, err := readCertificates(cfg.WebhookCAFile); err != nil {

@@ -66,19 +66,18 @@ func readToken(file string) (string, error) {
 
 // parseToken extracts a token or API key from saved or pasted text. Errors never contain it.
 func parseToken(raw []byte) (token string, err error) {
-	text, err := input.Text(raw)
+	if token, err = input.SecretLine(raw); err != nil || strings.HasPrefix(token, "#") { // no token starts with #
+		return "", err
+	}
+	token = strings.Trim(token, `"'`)
+	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		token = rest
+	}
+	secret, err := input.ParseStoredSecret(token)
 	if err != nil {
 		return "", err
 	}
-	for number, line := range input.Lines(text) {
-		if token != "" {
-			return "", fmt.Errorf("line %d: expected one token on one line", number)
-		}
-		token = strings.Trim(line, `"'`)
-	}
-	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
-		token = input.Trim(rest)
-	}
+	token = secret.Reveal()
 	if strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return "", errors.New("the token contains a control or non-ASCII character; expected a JSON Web Token or an API key")
 	}

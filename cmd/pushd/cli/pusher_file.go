@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
 
 	"github.com/pushd/pushd/edge/pusher"
 	"github.com/pushd/pushd/protocol/input"
@@ -21,7 +21,7 @@ const appsFileForm = "want a list of apps, such as - {id: 1001, key: KEY, secret
 // appsFile is a YAML or JSON list of Pusher apps being read.
 type appsFile struct {
 	path     string
-	anchors  yamlAnchors
+	anchors  *yamlAnchors
 	mappings map[string][]appField // by anchor
 }
 
@@ -33,18 +33,22 @@ type appField struct {
 
 // readAppsFile rejects an empty file, which is more likely an accident than a wish to disconnect everybody.
 func readAppsFile(path string, apps *appList) error {
-	text, err := input.ReadFile(path)
-	if err != nil {
+	text, err := input.ReadFileAtMost(path, maxAppsFileBytes)
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		return err
+	} else if err != nil {
+		return fmt.Errorf("%w; %s, at most %d of them", err, appsFileForm, maxPusherApps)
 	}
-	parsed, err := parser.ParseBytes(text, 0)
-	if err != nil {
+	parsed, err := parseYAML(text, maxAppsFileBytes)
+	if errors.Is(err, errYAMLLimit) {
+		return fmt.Errorf("%s: %w; at most %d apps are allowed", path, err, maxPusherApps)
+	} else if err != nil {
 		if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
 			path += fmt.Sprint(":", syntax.GetToken().Position.Line)
 		}
 		return fmt.Errorf("%s: invalid YAML; use ordinary spaces instead of tabs or no-break spaces, remove Markdown fences, set each field once, and quote values with special characters", path)
 	}
-	f, found := appsFile{path, yamlAnchors{}, map[string][]appField{}}, false
+	f, found := appsFile{path, newYAMLAnchors(), map[string][]appField{}}, false
 	for _, doc := range parsed.Docs {
 		root, _ := unwrap(doc.Body)
 		switch body := root.(type) {
@@ -90,13 +94,14 @@ func (f appsFile) readApp(node ast.Node, apps *appList) error {
 		return err
 	}
 	var app pusher.App
-	setters := f.fields(&app)
+	var secret input.Secret
+	setters := f.fields(&app, &secret)
 	for _, field := range given {
 		if err := setters[field.name](field.value); err != nil {
 			return f.errorAt(field.key, field.name+": "+err.Error())
 		}
 	}
-	if err := apps.add(app); err != nil {
+	if err := apps.add(app, secret); err != nil {
 		return f.errorAt(node, err.Error())
 	}
 	return nil
@@ -111,6 +116,11 @@ func (f appsFile) readFields(node ast.Node) (fields []appField, err error) {
 		if fields, known = f.mappings[n.Value.GetToken().Value]; !known {
 			err = f.errorAt(node, "unknown alias: no earlier app has this anchor")
 		}
+		for _, field := range fields {
+			if tooMuch := f.anchors.repeat(field.value); tooMuch != nil {
+				err = f.errorAt(node, tooMuch.Error())
+			}
+		}
 	case ast.MapNode:
 		fields, err = f.readMapping(n)
 	default:
@@ -124,7 +134,7 @@ func (f appsFile) readFields(node ast.Node) (fields []appField, err error) {
 
 func (f appsFile) readMapping(mapping ast.MapNode) (own []appField, err error) {
 	var inherited []appField
-	known := slices.Sorted(maps.Keys(f.fields(new(pusher.App))))
+	known := slices.Sorted(maps.Keys(f.fields(new(pusher.App), nil)))
 	for entries := mapping.MapRange(); entries.Next(); {
 		key := entries.Key()
 		if key.Type() == ast.MergeKeyType {
@@ -181,36 +191,34 @@ func (f appsFile) value(node ast.Node, field string) (string, error) {
 		return "", errors.New("a value that starts with * or ! needs quotes")
 	case v.list && field != "origins":
 		return "", errors.New("want one value, not a list")
+	case field == "secret":
+		return v.text, nil // the reader of secrets expands it
 	}
 	text, problem := new(expansion).expand(input.Trim(v.text), field == "secret_file")
 	if problem != "" {
-		return "", errors.New("the value has an unset variable or an unsupported placeholder; write a variable as ${NAME}, and put a secret that looks like one in secret_file")
+		return "", errors.New("the value has an unset variable or an unsupported placeholder; write a variable as ${NAME}")
 	}
 	return text, nil
 }
 
 // fields returns a setter for each field of an app.
-func (f appsFile) fields(a *pusher.App) map[string]func(string) error {
-	secret := func(value string) error {
-		if a.Secret != "" {
+func (f appsFile) fields(a *pusher.App, secret *input.Secret) map[string]func(string) error {
+	setSecret := func(value input.Secret, err error) error {
+		if secret.Reveal() != "" {
 			return errors.New("set either secret or secret_file")
 		}
-		a.Secret = value
-		return nil
+		*secret = value
+		return err
 	}
 	return map[string]func(string) error{
 		"id":     func(value string) error { a.ID = value; return nil },
 		"key":    func(value string) error { a.Key = value; return nil },
-		"secret": secret,
+		"secret": func(value string) error { return setSecret(input.ParseSecret(value)) },
 		"secret_file": func(path string) error {
 			if !filepath.IsAbs(path) {
 				path = filepath.Join(filepath.Dir(f.path), path)
 			}
-			text, err := input.ReadFile(path)
-			if err != nil {
-				return err
-			}
-			return secret(input.Trim(string(text)))
+			return setSecret(input.ReadSecret(path, input.ParseStoredSecret))
 		},
 		"enabled":            setWhen(false, &a.Disabled),
 		"store":              setWhen(false, &a.Ephemeral),

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"os"
 	"regexp"
 	"slices"
@@ -11,7 +10,7 @@ import (
 )
 
 var (
-	reference        = regexp.MustCompile(`\$\{(\w+)(:-[^}]*)?\}|\$([A-Za-z_]\w*)`)
+	ownReference     = regexp.MustCompile(`\$\{\w+(:-[^}]*)?\}`)
 	foreignReference = regexp.MustCompile(`\$[({]|\{\{|%[A-Za-z_]{3,}%`)
 	// Kubernetes sets these for every Service whose name starts with pushd.
 	serviceVariable = regexp.MustCompile(`_SERVICE_|_PORT$|_PORT_\d`)
@@ -24,22 +23,13 @@ type expansion struct{ used []string }
 // expand replaces ${NAME} and ${NAME:-default}, and in a path also $NAME and a leading ~.
 // What it cannot replace stays as it is, and problem says why.
 func (e *expansion) expand(text string, path bool) (value, problem string) {
-	if foreignReference.MatchString(reference.ReplaceAllString(text, "")) {
+	if foreignReference.MatchString(ownReference.ReplaceAllString(text, "")) {
 		problem = "the value has a placeholder that is not expanded; write a variable as ${NAME}"
 	}
-	value = reference.ReplaceAllStringFunc(text, func(match string) string {
-		parts := reference.FindStringSubmatch(match)
-		if parts[3] != "" && !path && match != text {
-			return match
-		}
-		name := cmp.Or(parts[1], parts[3])
-		e.used = append(e.used, name)
-		if found := input.Trim(os.Getenv(name)); found != "" || parts[2] != "" {
-			return cmp.Or(found, strings.TrimPrefix(parts[2], ":-"))
-		}
-		problem = "the environment variable " + name + " is not set"
-		return match
-	})
+	value, names, unset := input.Expand(text, path)
+	if e.used = append(e.used, names...); len(unset) > 0 {
+		problem = "the environment variable " + unset[0] + " is not set"
+	}
 	if !path || !strings.HasPrefix(value, "~") {
 		return value, problem
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
 
 	"github.com/pushd/pushd/protocol/input"
 )
@@ -18,7 +17,7 @@ const limitsKey = "limits"
 // readConfigFile sets in cfg what a configuration file says. An unknown key is an
 // error, which names the line.
 func readConfigFile(path string, cfg *config) error {
-	text, err := input.ReadFile(path)
+	text, err := input.ReadFileAtMost(path, maxConfigBytes)
 	if err != nil {
 		return &usage{"--config: " + err.Error(), "pushctl config --help"}
 	}
@@ -29,11 +28,13 @@ func readConfigFile(path string, cfg *config) error {
 }
 
 func parseConfig(path string, text []byte, cfg *config) error {
-	file, err := parser.ParseBytes(text, 0)
-	if err != nil {
+	file, err := parseYAML(text, maxConfigBytes)
+	if errors.Is(err, errYAMLLimit) {
+		return fmt.Errorf("%s: %w", path, err)
+	} else if err != nil {
 		return fmt.Errorf("%s: invalid YAML at %s", path, describeSyntax(err, text))
 	}
-	f := configFile{path, cfg, map[string]setting{}, yamlAnchors{}}
+	f := configFile{path, cfg, map[string]setting{}, newYAMLAnchors()}
 	for _, s := range settings() {
 		f.byPath[s.path()] = s
 	}
@@ -50,7 +51,7 @@ type configFile struct {
 	path    string
 	cfg     *config
 	byPath  map[string]setting
-	anchors yamlAnchors
+	anchors *yamlAnchors
 }
 
 // readMapping reads one level of the file. prefix is "" or "limits.".

@@ -89,7 +89,7 @@ func (c *config) set(s *setting, text, origin string) error {
 	if origin != s.variable() && origin != "--"+s.name {
 		place += ": " + s.key()
 	}
-	value, problem := c.expansion.expand(input.Trim(text), s.isPath())
+	value, problem := c.resolve(s, input.Trim(text))
 	if strings.HasSuffix(s.name, "-file") && value != text && exists(text) {
 		value, problem = text, "" // the file really has this name
 	}
@@ -107,6 +107,24 @@ func (c *config) set(s *setting, text, origin string) error {
 	}
 	c.origins[s.name] = origin
 	return nil
+}
+
+// resolve expands a value. The secret in one goes through the reader of secrets instead.
+func (c *config) resolve(s *setting, text string) (value, problem string) {
+	value, problem = c.expansion.expand(text, s.isPath())
+	switch {
+	case s.name == pusherAppSetting:
+		_, names, _ := input.Expand(text, true)
+		c.expansion.used = append(c.expansion.used, names...)
+		return text, "" // loadPusherApps expands each part once
+	case s.isURL() && strings.Contains(value, "@"):
+		url, err := input.ParseSecretURL(text)
+		if err != nil {
+			return value, err.Error()
+		}
+		value = url.Reveal()
+	}
+	return value, problem
 }
 
 // suspicious describes what makes a value unlikely to be the intended one, if anything.

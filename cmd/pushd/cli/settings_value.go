@@ -80,3 +80,6 @@ func (s *setting) number(text string) (int, error) {
 func (s *setting) isPath() bool {
 	return strings.HasSuffix(s.name, "-file") || s.name == "data-dir" || s.name == "client-socket"
 }
+
+// isURL reports whether the value may contain a password.
+func (s *setting) isURL() bool { return strings.Contains(s.usage, "`URL`") }

@@ -25,11 +25,24 @@ type yamlValue struct {
 }
 
 // yamlAnchors holds the anchored values seen so far, by name.
-type yamlAnchors map[string]yamlValue
+type yamlAnchors struct {
+	values     map[string]yamlValue
+	aliasBytes int // of the values that aliases have repeated
+}
+
+func newYAMLAnchors() *yamlAnchors { return &yamlAnchors{values: map[string]yamlValue{}} }
+
+// repeat accounts for a value that an alias stands for.
+func (a *yamlAnchors) repeat(text string) error {
+	if a.aliasBytes += len(text); a.aliasBytes > maxAliasBytes {
+		return fmt.Errorf("%w: its aliases stand for more than %d MiB", errYAMLLimit, maxAliasBytes>>20)
+	}
+	return nil
+}
 
 // resolve returns the value of a node. The library decodes quoted and block strings.
 // Other scalars keep their spelling, because the setting decides the type: zone 010 is not 8.
-func (a yamlAnchors) resolve(node ast.Node) (v yamlValue, err error) {
+func (a *yamlAnchors) resolve(node ast.Node) (v yamlValue, err error) {
 	switch n := node.(type) {
 	case ast.MapNode:
 		return v, errMapping
@@ -45,11 +58,11 @@ func (a yamlAnchors) resolve(node ast.Node) (v yamlValue, err error) {
 		return a.resolveList(n)
 	case *ast.AnchorNode:
 		v, err = a.resolve(n.Value)
-		a[n.Name.GetToken().Value] = v
+		a.values[n.Name.GetToken().Value] = v
 	case *ast.AliasNode:
 		name := n.Value.GetToken().Value
-		if v, ok := a[name]; ok {
-			return v, nil
+		if v, ok := a.values[name]; ok {
+			return v, a.repeat(v.text)
 		}
 		v = yamlValue{text: "*" + name, problem: "the alias *" + name + " has no anchor; quote a value that starts with *"}
 	case *ast.TagNode:
@@ -65,7 +78,7 @@ func (a yamlAnchors) resolve(node ast.Node) (v yamlValue, err error) {
 	return v, err
 }
 
-func (a yamlAnchors) resolveList(n *ast.SequenceNode) (v yamlValue, err error) {
+func (a *yamlAnchors) resolveList(n *ast.SequenceNode) (v yamlValue, err error) {
 	var items []string
 	size := 0
 	for _, node := range n.Values {

@@ -105,6 +105,16 @@ type Config struct {
 	Log      *slog.Logger // nil discards
 }
 
+// Format prints the settings without the credentials in their URLs and Pusher apps.
+func (c Config) Format(f fmt.State, verb rune) {
+	type fields Config
+	c.WebhookProxy, c.OTLPEndpoint = input.Redact(c.WebhookProxy), input.Redact(c.OTLPEndpoint)
+	_, _ = fmt.Fprintf(f, fmt.FormatString(f, verb), fields(c))
+}
+
+// LogValue logs what [Config.Format] prints.
+func (c Config) LogValue() slog.Value { return slog.StringValue(fmt.Sprintf("%+v", c)) }
+
 // A ConfigError says which setting is wrong, and which values are valid.
 type ConfigError struct{ Setting, Reason string }
 
