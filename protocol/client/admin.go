@@ -61,6 +61,17 @@ func (a *Admin) Cluster(ctx context.Context) (protocol.ClusterStatus, error) {
 	return getJSON[protocol.ClusterStatus](ctx, a.client, "/v1/cluster")
 }
 
+// Connections lists a page of the client connections of all nodes that match a query.
+func (a *Admin) Connections(ctx context.Context, q protocol.ConnectionQuery) (protocol.ConnectionList, error) {
+	values := pageQuery(q.After, q.Limit, "node", q.Node, "topic", q.Topic, "sub", q.Sub)
+	return getJSON[protocol.ConnectionList](ctx, a.client, "/v1/connections?"+values.Encode())
+}
+
+// Disconnect closes the connection with an ID from [Admin.Connections].
+func (a *Admin) Disconnect(ctx context.Context, id string) error {
+	return a.delete(ctx, "/v1/connections/"+url.PathEscape(id))
+}
+
 // ChangeCluster removes a node, moves a replica or a leader, or spreads them
 // evenly. It returns what was decided; the cluster then needs time to do it.
 func (a *Admin) ChangeCluster(ctx context.Context, change protocol.ClusterChange) (changed protocol.ClusterChanged, err error) {

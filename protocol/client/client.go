@@ -40,10 +40,16 @@ type Options struct {
 // Client talks to a cluster. Its methods may be called by several goroutines.
 type Client struct {
 	deprecatedCalls
+	*shared
 
+	pin *tokens // see [Client.pinned]; nil means the current ones
+}
+
+// shared is what a client has in common with its pinned views.
+type shared struct {
 	servers []string
-	tokens  tokens
-	options Options // with defaults filled in
+	latest  atomic.Pointer[tokens] // replaced by Close
+	options Options                // with defaults filled in
 	http    *http.Client
 	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 	reached atomic.Bool  // a server has answered
@@ -62,7 +68,8 @@ func New(o Options) (*Client, error) {
 		}
 	}
 	o.ConnectTimeout = cmp.Or(o.ConnectTimeout, o.Search)
-	c := &Client{tokens: tokens{get: o.GetToken, now: input.Trim(o.Token), fetching: make(chan struct{}, 1)}, options: o}
+	c := &Client{shared: &shared{options: o}}
+	c.latest.Store(newTokens(input.Trim(o.Token), o.GetToken))
 	c.admin.client = c
 	for _, s := range o.Servers {
 		server, err := input.ServerURL(s)
@@ -88,9 +95,28 @@ func (c *Client) connectBy(dial func(ctx context.Context, network, addr string) 
 	}}
 }
 
-// Close closes idle connections. Subscriptions, publishers and writers have a
-// Close of their own.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+// Close closes idle connections and, with [Options].GetToken, discards the token: the next call
+// fetches one, which may be another user's. Earlier calls finish with the old token.
+//
+// Subscriptions, publishers and writers have a Close of their own. Until then they keep their user,
+// and fail with [ErrClosed] if they need a new token and GetToken returns one with another sub.
+func (c *Client) Close() {
+	if get := c.options.GetToken; get != nil {
+		c.latest.Swap(newTokens("", get)).retired.Store(true)
+	}
+	c.http.CloseIdleConnections()
+}
+
+// pinned returns a view of the client that keeps its tokens after Close. Whatever may send
+// more than one request starts with it, so that it cannot continue as another user.
+func (c *Client) pinned() *Client {
+	if c.pin != nil {
+		return c
+	}
+	return &Client{shared: c.shared, pin: c.latest.Load()}
+}
+
+func (c *Client) tokens() *tokens { return cmp.Or(c.pin, c.latest.Load()) }
 
 // Server returns the URL of the server in use.
 func (c *Client) Server() string { return c.servers[int(c.current.Load())%len(c.servers)] }

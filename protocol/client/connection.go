@@ -94,7 +94,7 @@ func (s *Subscription) endWait() {
 func (s *Subscription) read(ctx context.Context, transport Transport) (batch, error) {
 	opened := s.source == nil
 	if opened {
-		s.token = s.client.tokens.peek()
+		s.token = s.client.tokens().peek()
 		s.via, s.server, s.works = transport, s.client.Server(), false
 		source, err := s.connect(ctx)
 		if err != nil {
@@ -172,7 +172,7 @@ func (s *Subscription) remedy(ctx context.Context, err error) bool {
 	switch {
 	case protocol.CodeOf(err) == protocol.UpgradePending && s.proven && !s.filterLocal:
 		s.filterLocal = true
-	case !s.renewed && s.client.tokens.renew(ctx, s.token, err):
+	case !s.renewed && s.client.tokens().renew(ctx, s.token, err):
 		s.renewed = true
 	default:
 		return false

@@ -80,7 +80,7 @@ func TestServersAndTokensAreNormalized(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if token, _ := c.tokens.current(t.Context()); c.Server() != "http://localhost:7340" || token != "abc" {
+		if token, _ := c.tokens().current(t.Context()); c.Server() != "http://localhost:7340" || token != "abc" {
 			t.Errorf("%s: got %s and token %q", server, c.Server(), token)
 		}
 	}

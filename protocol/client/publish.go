@@ -101,7 +101,7 @@ func (c *Client) PublishBatch(ctx context.Context, events []Event) ([]protocol.P
 		}
 		lines[i] = event.envelope()
 	}
-	return c.publishAll(ctx, lines)
+	return c.pinned().publishAll(ctx, lines)
 }
 
 // publishAll sends lines in as many requests as the limits and failures require.
@@ -109,7 +109,7 @@ func (c *Client) publishAll(ctx context.Context, lines [][]byte) ([]protocol.Pub
 	results := make([]protocol.Published, 0, len(lines))
 	most, renewed := len(lines), false
 	for failures := 0; len(results) < len(lines); {
-		rest, token := lines[len(results):], c.tokens.peek()
+		rest, token := lines[len(results):], c.tokens().peek()
 		n := min(most, requestLength(rest))
 		stored, err := c.publishLines(ctx, rest[:n])
 		results = append(results, stored...)
@@ -118,7 +118,7 @@ func (c *Client) publishAll(ctx context.Context, lines [][]byte) ([]protocol.Pub
 			failures = 0
 		case stored == nil && n > 1 && tooLarge(err): // for the token's rate limit, or for a proxy
 			most = n / 2
-		case !renewed && c.tokens.renew(ctx, token, err):
+		case !renewed && c.tokens().renew(ctx, token, err):
 			renewed = true
 		default:
 			failures++

@@ -54,7 +54,7 @@ type outcome struct {
 // Publisher starts a publisher. It connects when it is used. Close it.
 func (c *Client) Publisher() *Publisher {
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &Publisher{client: c, cancel: cancel, ready: make(chan struct{}, 1), slots: make(chan struct{}, window), waiting: map[uint64]*publish{}}
+	p := &Publisher{client: c.pinned(), cancel: cancel, ready: make(chan struct{}, 1), slots: make(chan struct{}, window), waiting: map[uint64]*publish{}}
 	p.wg.Go(func() { p.run(ctx) })
 	p.wg.Go(func() { p.sweep(ctx) })
 	return p

@@ -151,7 +151,7 @@ func (p *Publisher) read(ctx context.Context, k *socket) error {
 		switch {
 		case push.Drain != nil:
 			return drainError(*push.Drain)
-		case k.refreshDue(&push) && p.client.tokens.drop(k.token):
+		case k.refreshDue(&push) && p.client.tokens().drop(k.token):
 			p.refreshed = time.Now()
 			return drainError(wire.Drain{}) // the next connection has another token
 		case push.ID == nil:
@@ -176,7 +176,7 @@ func (p *Publisher) renew(ctx context.Context, k *socket, id uint64, err error) 
 		}
 	}
 	p.mu.Unlock()
-	return first && p.client.tokens.renew(ctx, k.token, err)
+	return first && p.client.tokens().renew(ctx, k.token, err)
 }
 
 func (p *Publisher) answer(id uint64, o outcome) {

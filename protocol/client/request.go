@@ -29,6 +29,7 @@ type request struct {
 // ends, and returns the answer's body. The request must be safe to send twice, or
 // have once set.
 func (c *Client) retry(ctx context.Context, r request) ([]byte, error) {
+	c = c.pinned()
 	started := time.Now()
 	var last error
 	for failures := 0; ; {
@@ -51,6 +52,7 @@ func (c *Client) retry(ctx context.Context, r request) ([]byte, error) {
 // askAll asks each server once, until one answers. Of several servers, those that
 // are slow are asked again, with more patience.
 func (c *Client) askAll(ctx context.Context, r request) (body []byte, err error) {
+	c = c.pinned()
 	limits := []time.Duration{longestTimeout}
 	if len(c.servers) > 1 {
 		switch {
@@ -131,7 +133,7 @@ func (s *silentServer) Unwrap() []error { return []error{ErrUnreachable, s.err} 
 // there is one.
 func (c *Client) send(ctx context.Context, server string, r request) (resp *http.Response, token string, err error) {
 	resp, token, err = c.sendOnce(ctx, server, r)
-	if err != nil || resp.StatusCode != http.StatusUnauthorized || !c.tokens.drop(token) {
+	if err != nil || resp.StatusCode != http.StatusUnauthorized || !c.tokens().drop(token) {
 		return resp, token, err
 	}
 	_ = resp.Body.Close()
@@ -233,7 +235,7 @@ func (f *foreignAnswer) Error() string { return f.text }
 
 // final reports whether trying again will not help.
 func final(err error) bool {
-	if errors.Is(err, ErrEnded) {
+	if errors.Is(err, ErrEnded) || errors.Is(err, ErrClosed) {
 		return true
 	}
 	if f, ok := errors.AsType[*foreignAnswer](err); ok {

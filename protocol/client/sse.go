@@ -58,7 +58,7 @@ func (s *Subscription) openSSE(ctx context.Context) (source, error) {
 		return nil, err
 	}
 	body := &watchedBody{resp.Body, dead, s.client.silence()}
-	return &eventStream{body: resp.Body, lines: bufio.NewReaderSize(body, readBuffer), cancel: cancel, dead: dead, token: token, tokens: &s.client.tokens}, nil
+	return &eventStream{body: resp.Body, lines: bufio.NewReaderSize(body, readBuffer), cancel: cancel, dead: dead, token: token, tokens: s.client.tokens()}, nil
 }
 
 // watchedBody is the body of a stream. Whatever arrives, heartbeats too, shows that

@@ -139,7 +139,7 @@ func (c *Client) Subscribe(ctx context.Context, o SubscribeOptions) (*Subscripti
 	if o.After == "" {
 		o.After = "latest"
 	}
-	s := &Subscription{client: c, options: o, cursor: o.After, transport: o.Transport, started: time.Now(), filter: f}
+	s := &Subscription{client: c.pinned(), options: o, cursor: o.After, transport: o.Transport, started: time.Now(), filter: f}
 	s.presence.Store(o.Presence)
 	if s.transport == "" {
 		s.transport = transports[0]

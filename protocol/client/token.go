@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushd/pushd/protocol/wire"
@@ -14,14 +15,24 @@ import (
 // ErrNoToken means that [Options].GetToken failed.
 var ErrNoToken = errors.New("no token to connect with")
 
-// tokens keeps the token in use.
+// tokens keeps the token in use, from one [Client.Close] to the next.
 type tokens struct {
 	get      func(ctx context.Context) (string, error) // nil: there is only one token
 	fetching chan struct{}                             // capacity 1: held during a call of get
+	retired  atomic.Bool                               // the client was closed, so get may speak for another user
 
 	mu      sync.Mutex // guards what follows
 	now     string     // "": get is to be asked
+	last    *string    // the latest token, even if it was dropped; nil before the first
 	doubted bool       // a server has refused the last token at once
+}
+
+func newTokens(first string, get func(ctx context.Context) (string, error)) *tokens {
+	t := &tokens{get: get, now: first, fetching: make(chan struct{}, 1)}
+	if first != "" {
+		t.last = &first
+	}
+	return t
 }
 
 // current returns the token in use.
@@ -65,7 +76,7 @@ func (t *tokens) replace(used string, accepted bool) bool {
 
 // authorize adds the token in use to a request, and returns it.
 func (c *Client) authorize(ctx context.Context, h http.Header) (used string, err error) {
-	if used, err = c.tokens.current(ctx); used != "" {
+	if used, err = c.tokens().current(ctx); used != "" {
 		h.Set("Authorization", "Bearer "+used)
 	}
 	return used, err

@@ -2,6 +2,9 @@ package client
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
 	"strings"
 	"time"
 
@@ -13,10 +16,11 @@ import (
 // RefreshToken calls [Options].GetToken, and uses the result for later requests and
 // connections. After an error, the previous token stays in use.
 func (c *Client) RefreshToken(ctx context.Context) error {
-	if c.tokens.get == nil {
+	t := c.tokens()
+	if t.get == nil {
 		return ErrNoToken
 	}
-	_, err := c.tokens.fetch(ctx, c.tokens.peek())
+	_, err := t.fetch(ctx, t.peek())
 	return err
 }
 
@@ -44,8 +48,25 @@ func (t *tokens) fetch(ctx context.Context, stale string) (string, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.now = input.Trim(fresh)
-	return t.now, nil
+	fresh = input.Trim(fresh)
+	if t.retired.Load() && t.last != nil && subjectOf(*t.last) != subjectOf(fresh) {
+		return "", noToken(fmt.Errorf("the client was %w, and the new token is another user's", ErrClosed))
+	}
+	t.now, t.last = fresh, &fresh
+	return fresh, nil
+}
+
+// subjectOf returns the unverified sub of a JWT. Other credentials are their own subject.
+func subjectOf(token string) string {
+	if !isJWT(token) {
+		return token
+	}
+	var claims struct{ Sub string }
+	payload, err := base64.RawURLEncoding.DecodeString(strings.Split(token, ".")[1])
+	if err != nil || json.Unmarshal(payload, &claims) != nil {
+		return token
+	}
+	return claims.Sub
 }
 
 // renew reports whether err denies a permission and there is a different token, which may
@@ -72,9 +93,9 @@ func (t *tokens) accepted() {
 
 // askRenewing is ask with one more attempt if a new token may grant a missing permission.
 func (c *Client) askRenewing(ctx context.Context, limit time.Duration, server string, r request) ([]byte, error) {
-	used := c.tokens.peek()
+	used := c.tokens().peek()
 	body, err := c.ask(ctx, limit, server, r)
-	if c.tokens.renew(ctx, used, err) {
+	if c.tokens().renew(ctx, used, err) {
 		return c.ask(ctx, limit, server, r)
 	}
 	return body, err

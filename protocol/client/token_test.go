@@ -37,8 +37,8 @@ func TestATokenThatHasExpiredIsReplacedOnce(t *testing.T) {
 			t.Fatalf("got %v after %d tokens, want nil after 2", err, asked)
 		}
 	}
-	c.tokens.drop("t1")
-	if c.tokens.now != "t2" {
+	c.tokens().drop("t1")
+	if c.tokens().now != "t2" {
 		t.Error("dropping a token that is not in use any more: got another one dropped, want none")
 	}
 }

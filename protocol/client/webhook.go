@@ -20,12 +20,7 @@ func (a *Admin) Webhooks(ctx context.Context, after string, limit int) (protocol
 
 // FindWebhooks lists a page of the webhooks that match a query.
 func (a *Admin) FindWebhooks(ctx context.Context, q protocol.WebhookQuery) (protocol.WebhookList, error) {
-	values := pageQuery(q.After, q.Limit)
-	for name, value := range map[string]string{"owner": q.Owner, "topic": q.Topic} {
-		if value != "" {
-			values.Set(name, value)
-		}
-	}
+	values := pageQuery(q.After, q.Limit, "owner", q.Owner, "topic", q.Topic)
 	list, err := getJSON[protocol.WebhookList](ctx, a.client, "/v1/webhooks?"+values.Encode())
 	// Older servers ignore the filters.
 	list.Webhooks = slices.DeleteFunc(list.Webhooks, func(w protocol.Webhook) bool { return !q.Match(w.Owner, w.Topics) })
@@ -38,8 +33,15 @@ func (a *Admin) WebhookDeadLetters(ctx context.Context, id, after string, limit 
 	return getJSON[wire.Page](ctx, a.client, webhookPath(id, "/dead-letters?")+pageQuery(after, limit).Encode())
 }
 
-func pageQuery(after string, limit int) url.Values {
-	return url.Values{"after": {after}, "limit": {strconv.Itoa(cmp.Or(limit, protocol.DefaultPageEvents))}}
+// pageQuery returns the parameters of a list. filters are names and values in turn; empty values are omitted.
+func pageQuery(after string, limit int, filters ...string) url.Values {
+	values := url.Values{"after": {after}, "limit": {strconv.Itoa(cmp.Or(limit, protocol.DefaultPageEvents))}}
+	for filter := range slices.Chunk(filters, 2) {
+		if filter[1] != "" {
+			values.Set(filter[0], filter[1])
+		}
+	}
+	return values
 }
 
 // Webhook describes a webhook.
@@ -98,6 +100,15 @@ func (a *Admin) RotateWebhookSecret(ctx context.Context, id, secret string) (pro
 // WebhookAttempts lists the newest requests that a webhook made.
 func (a *Admin) WebhookAttempts(ctx context.Context, id string, limit int) (protocol.WebhookAttempts, error) {
 	return getJSON[protocol.WebhookAttempts](ctx, a.client, webhookPath(id, "/attempts?limit=")+strconv.Itoa(limit))
+}
+
+// FindWebhookAttempts lists the newest attempts that match a query. A Limit of 0 means 100.
+func (a *Admin) FindWebhookAttempts(ctx context.Context, id string, q protocol.WebhookAttemptQuery) (protocol.WebhookAttempts, error) {
+	values := pageQuery("", q.Limit, "topic", q.Topic, "event_id", q.EventID)
+	if q.Failed {
+		values.Set("failed", "1")
+	}
+	return getJSON[protocol.WebhookAttempts](ctx, a.client, webhookPath(id, "/attempts?")+values.Encode())
 }
 
 func webhookPath(id, what string) string { return "/v1/webhooks/" + url.PathEscape(id) + what }

@@ -50,7 +50,7 @@ type socket struct {
 // open opens a WebSocket, with another token if the server asks for one.
 func (c *Client) open(ctx context.Context, limit time.Duration, server string) (*socket, error) {
 	k, used, err := c.openOnce(ctx, limit, server)
-	if protocol.CodeOf(err).Status() == http.StatusUnauthorized && c.tokens.drop(used) {
+	if protocol.CodeOf(err).Status() == http.StatusUnauthorized && c.tokens().drop(used) {
 		k, _, err = c.openOnce(ctx, limit, server)
 	}
 	return k, err
@@ -86,7 +86,7 @@ func (c *Client) openOnce(ctx context.Context, limit time.Duration, server strin
 		early, _ = buffered.Peek(buffered.Buffered())
 	}
 	k := newSocket(conn, early, c.options.PingInterval, c.silence())
-	k.tokens, k.token = &c.tokens, token
+	k.tokens, k.token = c.tokens(), token
 	return k, token, nil
 }
 

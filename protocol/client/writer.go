@@ -33,7 +33,7 @@ type Writer struct {
 // order; stored must not call the Writer. Close it, after a Flush.
 func (c *Client) Writer(stored func(protocol.Published)) *Writer {
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &Writer{client: c, stored: stored, cancel: cancel, ready: make(chan struct{}, 1), done: make(chan struct{}), changed: make(chan struct{})}
+	w := &Writer{client: c.pinned(), stored: stored, cancel: cancel, ready: make(chan struct{}, 1), done: make(chan struct{}), changed: make(chan struct{})}
 	if w.stored == nil {
 		w.stored = func(protocol.Published) {}
 	}
