@@ -1,31 +1,17 @@
 package auth
 
 import (
-	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
-	"fmt"
 	"time"
-
-	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
 // TokenSpec describes a new token.
-type TokenSpec struct {
-	Subject  string
-	Cap      map[string][]string
-	Info     json.RawMessage // nil: none
-	Issuer   string          // "": none
-	Audience string          // "": none
-	Lifetime time.Duration
-	ID       string  // jti; "": none
-	Rate     float64 // events per second; 0: no limit
-	CapClaim string  // the claim that holds Cap; "" means cap
-}
+type TokenSpec protocol.TokenSpec
 
 // SignToken makes an HS256 token. secrets is the text of a file of secrets; the first
 // one signs.
@@ -34,44 +20,10 @@ func SignToken(secrets []byte, t TokenSpec, now time.Time) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if _, err := parseGrants(t.Cap); err != nil {
+	if err := checkClaimNames(Options{CapClaim: t.CapClaim}); err != nil { // its error names the setting
 		return "", err
 	}
-	c, err := t.claims(now)
-	if err != nil {
-		return "", err
-	}
-	token, err := jwt.NewWithClaims(AlgHS256.method, c).SignedString(keys[0].material)
-	if err == nil && len(token) > maxTokenBytes {
-		err = fmt.Errorf("the token has %d bytes, at most %d are allowed; use patterns in its cap", len(token), maxTokenBytes)
-	}
-	return token, err
-}
-
-func (t TokenSpec) claims(now time.Time) (jwt.MapClaims, error) {
-	if err := checkClaimNames(Options{CapClaim: t.CapClaim}); err != nil {
-		return nil, err
-	}
-	c := jwt.MapClaims{"iat": now.Unix(), "exp": now.Add(t.Lifetime).Unix(), cmp.Or(t.CapClaim, "cap"): t.Cap}
-	for name, value := range map[string]string{"sub": t.Subject, "iss": t.Issuer, "jti": t.ID} {
-		if value != "" {
-			c[name] = value
-		}
-	}
-	if t.Audience != "" {
-		c["aud"] = []string{t.Audience}
-	}
-	if t.Rate != 0 {
-		if err := checkRate(t.Rate); err != nil {
-			return nil, protocol.BadToken.Errorf("rate: %v", err)
-		}
-		c["rate"] = min(t.Rate, maxRate)
-	}
-	info, err := wire.CheckInfo(t.Info)
-	if len(info) > 0 {
-		c["info"] = json.RawMessage(info)
-	}
-	return c, err
+	return wire.SignToken(keys[0].material.([]byte), protocol.TokenSpec(t), now)
 }
 
 // NewAPIKey makes an API key, and its line for the file of keys. The line has only a
