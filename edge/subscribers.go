@@ -26,6 +26,18 @@ func (s *Server) Subscribers(topics []string) []int {
 	return counts
 }
 
+// SubscribedTopics calls f for each topic that a subscription on this node names, possibly more than once.
+// Patterns do not count.
+func (s *Server) SubscribedTopics(f func(topic string)) {
+	s.visitSessions(func(c *session.Session) {
+		for topic := range c.Topics {
+			if !topic.Pattern() {
+				f(topic.String())
+			}
+		}
+	})
+}
+
 // visitSessions calls f for one session at a time, between the loops' other work, and waits. It must not run on a loop.
 func (s *Server) visitSessions(f func(*session.Session)) {
 	s.loops.EachConn(func(c *loop.Conn) {

@@ -79,6 +79,8 @@ type TopicInfo struct {
 	Readers     int     `json:"readers"`          // at the nodes that answered in time
 	Policy      *Policy `json:"policy,omitempty"` // what holds, defaults included
 	Ended       bool    `json:"ended,omitempty"`  // its last event ended it, even if that event has expired
+
+	HasMembers bool `json:"has_members,omitempty"` // only in a list with active=1
 }
 
 // TopicList is the answer to GET /v1/topics.

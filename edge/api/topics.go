@@ -14,6 +14,12 @@ type Topics interface {
 	DeleteTopic(ctx context.Context, name string) error
 }
 
+// activeTopics is implemented by [Topics] that know the subscribers of all nodes.
+type activeTopics interface {
+	// ActiveTopics is Topics, and adds those that have subscribers or members but no stored event.
+	ActiveTopics(ctx context.Context, prefix, after string, limit int) (protocol.TopicList, error)
+}
+
 type topicsAPI struct{ Topics }
 
 // TopicRoutes returns the routes that list, describe and delete topics.
@@ -25,13 +31,21 @@ func TopicRoutes(t Topics) []Route {
 	}
 }
 
-// list answers GET /v1/topics?prefix=&after=&limit=.
+// list answers GET /v1/topics?prefix=&after=&limit=&active=.
 func (a topicsAPI) list(w http.ResponseWriter, r *http.Request) error {
 	q, limit, err := ParsePage(r)
 	if err != nil {
 		return err
 	}
-	list, err := a.Topics.Topics(r.Context(), q.Get("prefix"), q.Get("after"), limit)
+	active, err := ParseBool(q, "active")
+	if err != nil {
+		return err
+	}
+	page := a.Topics.Topics
+	if t, ok := a.Topics.(activeTopics); ok && active {
+		page = t.ActiveTopics
+	}
+	list, err := page(r.Context(), q.Get("prefix"), q.Get("after"), limit)
 	if list.Topics == nil {
 		list.Topics = []protocol.TopicInfo{}
 	}

@@ -1,8 +1,12 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
@@ -35,6 +39,72 @@ func (b clientBroker) Topics(ctx context.Context, prefix, after string, limit in
 	return list, err
 }
 
+// ActiveTopics lists topics, including those that have subscribers or members but no stored event.
+func (b clientBroker) ActiveTopics(ctx context.Context, prefix, after string, limit int) (protocol.TopicList, error) {
+	list, err := b.Broker.Topics(ctx, prefix, after, limit)
+	if err != nil {
+		return list, err
+	}
+	q := activeQuery{prefix, after, limit + 1}
+	active := b.n.activeTopics(q)
+	req, _ := json.Marshal(q) // strings and a number
+	for _, answer := range b.n.askAll(ctx, askTimeout, methodReaders, req) {
+		var theirs map[string]bool
+		_ = json.Unmarshal(answer, &theirs) // a bad response is a missing one
+		for name, hasMembers := range theirs {
+			active[name] = active[name] || hasMembers
+		}
+	}
+	list = withActive(list, active, limit, b.n.catalog.Current().PartitionOf)
+	b.n.addReaders(ctx, list.Topics)
+	return list, nil
+}
+
+// withActive merges the result of an [activeQuery] into the same page of stored topics.
+func withActive(list protocol.TopicList, active map[string]bool, limit int, partitionOf func(string) uint16) protocol.TopicList {
+	for i, t := range list.Topics {
+		list.Topics[i].HasMembers = active[t.Topic]
+		delete(active, t.Topic)
+	}
+	for name, hasMembers := range active {
+		if list.Next == "" || name < list.Next { // a later one may be stored
+			list.Topics = append(list.Topics, protocol.TopicInfo{Topic: name, Partition: partitionOf(name), FirstOffset: 1, HasMembers: hasMembers})
+		}
+	}
+	slices.SortFunc(list.Topics, func(a, b protocol.TopicInfo) int { return strings.Compare(a.Topic, b.Topic) })
+	if len(list.Topics) > limit {
+		list.Topics, list.Next = list.Topics[:limit], list.Topics[limit-1].Topic
+	}
+	return list
+}
+
+// An activeQuery selects a page of the topics that have subscribers or members on one node.
+type activeQuery struct {
+	Prefix string `json:"prefix"`
+	After  string `json:"after"`
+	Limit  int    `json:"limit"`
+}
+
+// activeTopics returns those topics, and for each whether it has members on this node.
+func (n *Node) activeTopics(q activeQuery) map[string]bool {
+	active := map[string]bool{}
+	add := func(topic string, hasMembers bool) {
+		if topic > q.After && strings.HasPrefix(topic, q.Prefix) {
+			active[topic] = hasMembers
+		}
+	}
+	n.edge.SubscribedTopics(func(topic string) { add(topic, false) })
+	for _, topic := range n.presence.Topics() {
+		add(topic, true)
+	}
+	for i, topic := range slices.Sorted(maps.Keys(active)) {
+		if i >= q.Limit {
+			delete(active, topic)
+		}
+	}
+	return active
+}
+
 // addReaders counts the subscribers on this node and on the others that respond quickly.
 // The broker's own count has one reader for all subscriptions that share it.
 func (n *Node) addReaders(ctx context.Context, topics []protocol.TopicInfo) {
@@ -60,8 +130,12 @@ func (n *Node) addReaders(ctx context.Context, topics []protocol.TopicInfo) {
 	}
 }
 
-// countReaders answers such a request.
+// countReaders answers such a request, or an [activeQuery], which older nodes reject.
 func (n *Node) countReaders(req []byte) ([]byte, error) {
+	var q activeQuery
+	if bytes.HasPrefix(req, []byte("{")) && json.Unmarshal(req, &q) == nil {
+		return json.Marshal(n.activeTopics(q))
+	}
 	var names []string
 	if err := json.Unmarshal(req, &names); err != nil {
 		return nil, protocol.BadRequest.Errorf("readers: %v", err)
