@@ -67,6 +67,11 @@ func (a *Admin) Connections(ctx context.Context, q protocol.ConnectionQuery) (pr
 	return getJSON[protocol.ConnectionList](ctx, a.client, "/v1/connections?"+values.Encode())
 }
 
+// Rejections lists the connects, subscribes and publishes that the nodes refused recently, newest first.
+func (a *Admin) Rejections(ctx context.Context) (protocol.RejectionList, error) {
+	return getJSON[protocol.RejectionList](ctx, a.client, "/v1/rejections")
+}
+
 // Disconnect closes the connection with an ID from [Admin.Connections].
 func (a *Admin) Disconnect(ctx context.Context, id string) error {
 	return a.delete(ctx, "/v1/connections/"+url.PathEscape(id))

@@ -38,7 +38,7 @@ Every command prints its usage with ` + "`--help`" + `:
 pushctl --help
 ` + "```" + `
 
-Flags may come before or after arguments. Data goes to standard output, everything else to standard error. Control characters are escaped on a terminal and unchanged in a pipe. [Exit codes](troubleshooting.md#a-node-does-not-start) are the same for all commands.
+Flags may come before or after arguments. ` + "`ls` and `rm` may be written `list` and `remove`." + ` Data goes to standard output, everything else to standard error. Control characters are escaped on a terminal and unchanged in a pipe. [Exit codes](troubleshooting.md#a-node-does-not-start) are the same for all commands.
 
 A server URL may start with http, https, ws or wss. The scheme is optional for a loopback address with a port.
 `

@@ -14,7 +14,7 @@ func endCommand() *cli.Command {
 	return &cli.Command{
 		Name: "end", Usage: "end a topic: subscribers finish and later publishes fail", ArgsUsage: "TOPIC [DATA|-]",
 		Description: "Stores a final event of type pushd.end, with an optional payload. The topic's events stay readable.",
-		Flags:       append(clientFlags(), &cli.StringFlag{Name: "content-type", Value: "text/plain", Usage: "media `TYPE` of the data"}),
+		Flags:       append(clientFlags(), &cli.StringFlag{Name: "content-type", Value: "text/plain", Usage: "media `TYPE` of the data"}, jsonFlag()),
 		Action:      withClient(2, runEnd),
 	}
 }
@@ -33,7 +33,12 @@ func runEnd(c *cli.Context, cl *client.Client, p *printer) (err error) {
 		}
 	}
 	if len(event.Data) > 0 {
-		event.ContentType = c.String("content-type")
+		if event.ContentType, err = contentType(c); err != nil {
+			return err
+		}
+		if err := applyJSON(c, &event); err != nil {
+			return err
+		}
 	}
 	result, err := cl.EndEvent(c.Context, event, client.PublishOptions{})
 	if err != nil {

@@ -171,7 +171,7 @@ func takesValue(commands []*cli.Command, arg string) bool {
 	return false
 }
 
-// inherit gives every command the same way of refusing, and says no default of switches, which are off.
+// inherit gives every command the same spellings and the same way of refusing, and says no default of switches, which are off.
 func inherit(commands []*cli.Command) {
 	for _, c := range commands {
 		for i, f := range c.Flags {
@@ -179,6 +179,10 @@ func inherit(commands []*cli.Command) {
 			if f, ok := f.(*cli.BoolFlag); ok {
 				f.DisableDefaultText = true
 			}
+		}
+		addSpellings(c)
+		if c.Before == nil { // "check node" has its own, and no selectors
+			c.Before = refuseEmptySelectors
 		}
 		c.OnUsageError = usageError
 		c.HideHelpCommand = true

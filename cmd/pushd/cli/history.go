@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,7 +28,13 @@ func runHistory(c *cli.Context, cl *client.Client, p *printer) (err error) {
 	if !c.Args().Present() {
 		return &usage{"name the topic to read", "pushctl history --help"}
 	}
-	o := client.ReadOptions{Topics: c.Args().Slice(), Before: cmp.Or(c.String("before"), "latest"), Limit: c.Int("limit")}
+	if s, err := protocol.ParseSelector(c.Args().First()); err == nil && s.Pattern() {
+		return &usage{fmt.Sprintf("history reads one topic, and %s is a pattern; to read its topics: pushctl subscribe %s --after earliest", s, shellWord(s.String())), helpFor(c)}
+	}
+	if err := protocol.CheckTopic(c.Args().First()); err != nil {
+		return err
+	}
+	o := client.ReadOptions{Topics: c.Args().Slice(), Before: c.String("before"), Limit: c.Int("limit")}
 	if o.Types, o.Headers, err = readFilter(c); err != nil {
 		return err
 	}
@@ -37,6 +42,7 @@ func runHistory(c *cli.Context, cl *client.Client, p *printer) (err error) {
 	if err != nil {
 		return err
 	}
+	reportGaps(c, page.Gaps...)
 	for i := range page.Events {
 		if err := printEvent(p, &page.Events[i]); err != nil {
 			return err

@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -94,13 +95,16 @@ func newApp(in io.Reader, out, talk io.Writer) *cli.App {
 		ExitErrHandler: func(*cli.Context, error) {}, // run decides
 		OnUsageError:   usageError,
 		Action:         func(c *cli.Context) error { return topLevel(c) },
-		Commands: []*cli.Command{
-			agentCommand(), devCommand(), publishCommand(), subscribeCommand(), historyCommand(), endCommand(),
-			topicsCommand(), presenceCommand(), policiesCommand(), webhooksCommand(), clusterCommand(), membersCommand("nodes"), partitionsCommand(),
-			snapshotCommand(), relayCommand(), checkCommand(), tokenCommand(), keygenCommand(), keyringCommand(), tlsCommand(),
-			configCommand(), generateCommand(), docsCommand(), debugCommand(), benchCommand(), versionCommand(), completionCommand(), manualCommand(),
-		},
+		Commands: slices.Concat(
+			group("Get started", devCommand(), docsCommand(), completionCommand(), versionCommand(), manualCommand()),
+			group("Publish and subscribe", publishCommand(), subscribeCommand(), historyCommand(), endCommand(),
+				topicsCommand(), presenceCommand(), policiesCommand(), webhooksCommand(), relayCommand()),
+			group("Run a cluster", agentCommand(), configCommand(), generateCommand(), clusterCommand(), membersCommand("nodes"), partitionsCommand(), snapshotCommand()),
+			group("Secure a cluster", tokenCommand(), keygenCommand(), keyringCommand(), tlsCommand()),
+			group("Troubleshoot", rejectionsCommand(), connectionsCommand(), checkCommand(), debugCommand(), benchCommand()),
+		),
 	}
+	addBorrowedVerbs(app.Commands)
 	inherit(app.Commands)
 	return app
 }
@@ -184,7 +188,7 @@ func exitCode(err error) int {
 		return exitDisk
 	}
 	switch protocol.CodeOf(err) {
-	case protocol.NoSuchTopic, protocol.NoSuchRoute, protocol.NoSuchPolicy, protocol.NoSuchNode, protocol.NoSuchWebhook:
+	case protocol.NoSuchTopic, protocol.NoSuchRoute, protocol.NoSuchPolicy, protocol.NoSuchNode, protocol.NoSuchWebhook, protocol.NoSuchConnection:
 		return exitNotFound
 	case protocol.Unauthorized, protocol.BadToken, protocol.TokenExpired, protocol.Forbidden, protocol.OriginNotAllowed, protocol.PresenceOff:
 		return exitDenied

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -23,12 +24,13 @@ func policiesCommand() *cli.Command {
 					&cli.StringFlag{Name: "max-events", Usage: "retain `N` events per topic: a number, unlimited or default (10000)"},
 					&cli.StringFlag{Name: "max-bytes", Usage: "retain this `SIZE` per topic: 10MB, 1GiB, unlimited or default (64MiB)"},
 					&cli.StringFlag{Name: "presence", Usage: "presence `MODE`: off, on or log"},
+					dryRunFlag(),
 				),
 				Action: onPolicy(setPolicy),
 			},
 			{
 				Name: "rm", Usage: "remove a policy; its topics fall back to the next matching policy or the defaults", ArgsUsage: "PATTERN",
-				Flags:  append(clientFlags(), &cli.BoolFlag{Name: "force", Usage: "skip the check for events that would be deleted, and its confirmation on a terminal"}),
+				Flags:  append(clientFlags(), &cli.BoolFlag{Name: "force", Usage: "skip the check for events that would be deleted, and its confirmation on a terminal"}, dryRunFlag()),
 				Action: onPolicy(removePolicy),
 			},
 		},
@@ -36,6 +38,9 @@ func policiesCommand() *cli.Command {
 }
 
 func setPolicy(c *cli.Context, cl *client.Client, p *printer, pattern string) error {
+	if _, err := protocol.ParseSelector(pattern); err != nil {
+		return err
+	}
 	all, err := cl.Admin().Policies(c.Context)
 	if err != nil {
 		return err
@@ -46,9 +51,17 @@ func setPolicy(c *cli.Context, cl *client.Client, p *printer, pattern string) er
 	if err != nil {
 		return err
 	}
+	after := append(withoutPolicy(all.Policies, pattern), policy)
+	slices.SortFunc(after, func(a, b protocol.Policy) int { return retention.Compare(a.Pattern, b.Pattern) })
+	lost := policyChange{cl, pattern, all.Policies, after}.loss(c.Context)
+	if c.Bool("dry-run") {
+		_, _ = fmt.Fprintln(c.App.ErrWriter, "limits would be:", describeLimits(policy))
+		return lost.preview(p)
+	}
 	if policy, err = cl.Admin().PutPolicy(c.Context, policy); err != nil {
 		return err
 	}
+	lost.report(c)
 	policy = retention.WithDefaults(policy)
 	warnOfResets(c, retention.WithDefaults(inForce), policy)
 	return printPolicies(p, policy, []protocol.Policy{policy})

@@ -17,6 +17,7 @@ import (
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
+	"github.com/pushd/pushd/protocol/wire"
 )
 
 func publishCommand() *cli.Command {
@@ -28,6 +29,7 @@ func publishCommand() *cli.Command {
 			&cli.StringFlag{Name: "id", Usage: "event `ID` for deduplication"},
 			&cli.StringFlag{Name: "type", Usage: "event `TYPE`"},
 			&cli.StringFlag{Name: "content-type", Value: "text/plain", Usage: "media `TYPE` of the data"},
+			jsonFlag(),
 			&cli.StringSliceFlag{Name: "header", Aliases: []string{"H"}, Usage: "`NAME:VALUE` stored with the event; repeatable"},
 			&cli.StringFlag{Name: "ack", Value: "quorum", Usage: "`ACK`: quorum, or none for ephemeral events"},
 			&cli.Uint64Flag{Name: "if-match", Usage: "store only if this is the topic's last `OFFSET`; 0 requires an empty topic"},
@@ -52,6 +54,9 @@ func runPublish(c *cli.Context, cl *client.Client, p *printer) error {
 			return fmt.Errorf("read standard input: %w", err)
 		}
 	}
+	if err := applyJSON(c, &event); err != nil {
+		return err
+	}
 	result, err := cl.PublishEvent(ctx, event, o)
 	if err != nil {
 		return err
@@ -59,6 +64,41 @@ func runPublish(c *cli.Context, cl *client.Client, p *printer) error {
 	return list(p, result, []protocol.Published{result}, []string{"TOPIC", "OFFSET", "ID", "TIME"}, func(r protocol.Published) []string {
 		return []string{r.Topic, fmt.Sprint(r.Offset), r.ID, r.Time.Format("15:04:05.000")}
 	})
+}
+
+func jsonFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "json", Usage: "check that the data is JSON, and store it as application/json"}
+}
+
+// contentType returns the media type that --content-type and --json select.
+func contentType(c *cli.Context) (string, error) {
+	given := c.String("content-type")
+	switch {
+	case !c.Bool("json") || isJSONType(given):
+		return given, nil
+	case c.IsSet("content-type"):
+		return "", &usage{fmt.Sprintf("--json cannot be combined with --content-type %q", given), helpFor(c)}
+	}
+	return "application/json", nil
+}
+
+func isJSONType(contentType string) bool {
+	media, _, _ := mime.ParseMediaType(contentType)
+	return media == "application/json" || strings.HasSuffix(media, "+json")
+}
+
+// applyJSON converts the data of --json to UTF-8, and checks it.
+func applyJSON(c *cli.Context, event *client.Event) (err error) {
+	if !c.Bool("json") || len(event.Data) > protocol.MaxEventBytes { // cut off; the publish names the limit
+		return nil
+	}
+	if event.Data, err = input.Text(event.Data); err == nil {
+		err = wire.CheckJSON(event.Data)
+	}
+	if err != nil {
+		return &usage{"--json: the data is not JSON: " + err.Error(), helpFor(c)}
+	}
+	return nil
 }
 
 func readsStdin(c *cli.Context) bool { return c.Args().Get(1) == "-" || c.Args().Len() == 1 }
@@ -94,7 +134,10 @@ func readEvent(c *cli.Context) (event client.Event, o client.PublishOptions, err
 	if readsStdin(c) && c.String("token-file") == "-" {
 		return refuse("standard input cannot supply both the token and the data")
 	}
-	event = client.Event{Topic: c.Args().First(), Data: []byte(c.Args().Get(1)), ID: c.String("id"), Type: c.String("type"), ContentType: c.String("content-type")}
+	event = client.Event{Topic: c.Args().First(), Data: []byte(c.Args().Get(1)), ID: c.String("id"), Type: c.String("type")}
+	if event.ContentType, err = contentType(c); err != nil {
+		return event, o, err
+	}
 	if err := protocol.CheckTopic(event.Topic); err != nil {
 		return event, o, err
 	}
@@ -169,8 +212,7 @@ func publishLines(ctx context.Context, c *cli.Context, cl *client.Client, event 
 // writeLines makes each line of in, without its end, an event.
 func writeLines(ctx context.Context, in io.Reader, event client.Event, w *client.Writer) error {
 	r := bufio.NewReaderSize(input.NewReader(in), protocol.MaxEventBytes+len("\r\n"))
-	media, _, _ := mime.ParseMediaType(event.ContentType)
-	isJSON := media == "application/json" || strings.HasSuffix(media, "+json")
+	isJSON := isJSONType(event.ContentType)
 	for number := 1; ; number++ {
 		line, err := r.ReadSlice('\n')
 		switch {

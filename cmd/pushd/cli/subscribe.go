@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -21,7 +22,7 @@ func subscribeCommand() *cli.Command {
 	return &cli.Command{
 		Name: "subscribe", Aliases: []string{"sub"}, Usage: "print events as they are published",
 		UsageText:   "pushctl subscribe TOPIC… [--via ws|sse|longpoll|poll] [--after POSITION]",
-		Description: "Prints one payload per line, or envelopes with -o json or ndjson. Exits with 0 on SIGINT and SIGTERM, and when all topics have ended.\nControl characters are escaped on a terminal; a pipe or file receives payloads unchanged.",
+		Description: "Prints one payload per line, or envelopes with -o json or ndjson. Exits with 0 on SIGINT and SIGTERM, and when all topics have ended.\nA terminal also shows the topic and type if several topics can match, and escapes control characters; a pipe or file receives payloads unchanged.",
 		Flags: append(slices.Concat(clientFlags(), filterFlags()),
 			&cli.StringFlag{Name: "via", Usage: "`TRANSPORT`: ws, sse, longpoll or poll (default: the best that works)"},
 			&cli.StringFlag{Name: "after", Value: "latest", Usage: "start `POSITION`: a cursor, earliest, latest, -N, @time or @10m"},
@@ -83,6 +84,7 @@ func follow(ctx context.Context, c *cli.Context, cl *client.Client, p *printer) 
 		return err
 	}
 	defer sub.Close()
+	labeled := needsLabels(c, p, o.Topics)
 	for n := 0; ; {
 		if sub.Buffered() == 0 {
 			if err := out.Flush(); err != nil {
@@ -94,6 +96,9 @@ func follow(ctx context.Context, c *cli.Context, cl *client.Client, p *printer) 
 			err = printGap(c, lines, gap)
 		} else if err == nil {
 			n++
+			if labeled {
+				event.Data = fmt.Appendf(nil, "%s %s %s", event.Topic, orDash(input.EscapeLine(event.Type)), event.Data)
+			}
 			err = printEvent(lines, &event)
 		}
 		if err != nil || n > 0 && n == c.Int("count") {
@@ -106,11 +111,23 @@ func printGap(c *cli.Context, p *printer, gap *client.GapError) error {
 	if c.String("on-gap") == "error" {
 		return protocol.EventsGone.Errorf("%v; omit --on-gap error to continue, or change --after", gap)
 	}
-	_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: gap: %v\n", gap)
+	reportGaps(c, gap.Gap)
 	if p.format == "table" {
 		return nil
 	}
 	return p.json(map[string]any{"gap": gap.Gap})
+}
+
+func reportGaps(c *cli.Context, gaps ...protocol.Gap) {
+	for _, gap := range gaps {
+		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: gap: %v\n", &client.GapError{Gap: gap})
+	}
+}
+
+// needsLabels reports whether a person would see payloads of several topics, and could not tell them apart.
+func needsLabels(c *cli.Context, p *printer, topics []string) bool {
+	_, onTerminal := c.App.Writer.(*terminal)
+	return onTerminal && p.format == "table" && (len(topics) > 1 || strings.Contains(topics[0], "*"))
 }
 
 func printEvent(p *printer, event *client.Event) error {

@@ -10,31 +10,71 @@ import (
 )
 
 func topicsCommand() *cli.Command {
-	return &cli.Command{
-		Name: "topics", Usage: "list topics, or show one", ArgsUsage: "[TOPIC]",
-		Flags: append(clientFlags(),
-			&cli.StringFlag{Name: "prefix", Usage: "only topics that begin with `PREFIX`"},
-			&cli.StringFlag{Name: "after", Usage: "start after topic `NAME`, the previous page's \"next\" value"},
-			&cli.IntFlag{Name: "limit", Value: 1000, Usage: "list at most `N` topics"},
-		),
-		Action: withClient(1, runTopics),
-		Subcommands: []*cli.Command{{
-			Name: "rm", Usage: "delete a topic and all its events", ArgsUsage: "TOPIC", Flags: clientFlags(),
-			Action: withClient(1, func(c *cli.Context, cl *client.Client, _ *printer) error {
-				if c.Args().Len() != 1 {
-					return &usage{"name the topic to delete", "pushctl topics rm --help"}
-				}
-				return cl.Admin().DeleteTopic(c.Context, c.Args().First())
-			}),
-		}},
-	}
+	c := listNoun("topics", "list topics", topicFlags, withClient(0, listTopics), &cli.Command{
+		Name: "rm", Usage: "delete a topic and all its events", ArgsUsage: "TOPIC", Flags: append(clientFlags(), dryRunFlag()),
+		Action: withClient(1, removeTopic),
+	})
+	c.Usage, c.ArgsUsage = "list topics, or show one", "[TOPIC]"
+	c.Action = withClient(1, func(c *cli.Context, cl *client.Client, p *printer) error {
+		return printTopics(c, cl, p, c.Args().Slice()...)
+	})
+	return c
 }
 
-func runTopics(c *cli.Context, cl *client.Client, p *printer) error {
+func topicFlags() []cli.Flag {
+	return append(clientFlags(),
+		&cli.StringFlag{Name: "prefix", Usage: "only topics that begin with `PREFIX`"},
+		&cli.StringFlag{Name: "after", Usage: "start after topic `NAME`, the previous page's \"next\" value"},
+		&cli.IntFlag{Name: "limit", Value: 1000, Usage: "list at most `N` topics"},
+	)
+}
+
+// typedVerb returns the spelling by which a subcommand was called.
+func typedVerb(c *cli.Context) string { return c.Lineage()[1].Args().First() }
+
+// listTopics is "topics ls". An existing topic of that name takes precedence.
+func listTopics(c *cli.Context, cl *client.Client, p *printer) error {
+	err := printTopics(c, cl, p, typedVerb(c))
+	if err == nil && p.format == "table" {
+		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: this is the topic named %s; 'pushctl topics' lists all topics\n", typedVerb(c))
+	}
+	if protocol.CodeOf(err) == protocol.NoSuchTopic {
+		return printTopics(c, cl, p)
+	}
+	return err
+}
+
+func removeTopic(c *cli.Context, cl *client.Client, p *printer) error {
+	if !c.Args().Present() {
+		if verb := typedVerb(c); verb != "rm" { // it may be a topic's name
+			if err := printTopics(c, cl, p, verb); protocol.CodeOf(err) != protocol.NoSuchTopic {
+				return err
+			}
+		}
+		return &usage{"name the topic to delete", "pushctl topics rm --help"}
+	}
+	name := c.Args().First()
+	info, err := cl.Admin().Topic(c.Context, name)
+	lost := loss{Events: info.Events, Topics: 1, first: name, err: err}
+	switch {
+	case c.Bool("dry-run") && protocol.IsSystemTopic(name):
+		return protocol.Forbidden.Errorf("topic %s is a system topic and cannot be deleted", protocol.Quote(name))
+	case c.Bool("dry-run"):
+		return lost.preview(p)
+	}
+	if err := cl.Admin().DeleteTopic(c.Context, name); err != nil {
+		return err
+	}
+	lost.report(c)
+	return nil
+}
+
+// printTopics prints the named topic, or without a name a page of the list.
+func printTopics(c *cli.Context, cl *client.Client, p *printer, name ...string) error {
 	var whole any
 	var rows []protocol.TopicInfo
-	if c.Args().Present() {
-		info, err := cl.Admin().Topic(c.Context, c.Args().First())
+	if len(name) > 0 {
+		info, err := cl.Admin().Topic(c.Context, name[0])
 		if err != nil {
 			return err
 		}

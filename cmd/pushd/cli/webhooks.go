@@ -51,7 +51,7 @@ func webhooksCommand() *cli.Command {
 				&cli.StringFlag{Name: "topic", Usage: "the event's `TOPIC`"},
 				&cli.Uint64Flag{Name: "offset", Usage: "the event's `OFFSET` in its topic"},
 			}, resendWebhook),
-			webhookCommand("attempts", "list recent delivery attempts", []cli.Flag{&cli.IntFlag{Name: "limit", Value: 20, Usage: "list at most `N` attempts"}}, listAttempts),
+			webhookCommand("attempts", "list recent delivery attempts", attemptFlags(), listAttempts),
 			deadLettersCommand(),
 			webhookCommand("replay", "redeliver the events after a start position", []cli.Flag{
 				&cli.StringFlag{Name: "after", Usage: "start `POSITION`: earliest, a cursor, -N, @time or @10m"},
@@ -125,9 +125,7 @@ func webhookPatch(c *cli.Context) (p protocol.WebhookPatch, err error) {
 	}
 	for name, field := range map[string]**[]string{"topic": &p.Topics, "type": &p.Types} {
 		if c.IsSet(name) {
-			if *field = new(input.List(c.StringSlice(name)...)); len(**field) == 0 {
-				return p, &usage{fmt.Sprintf("--%s is empty; give a name or pattern, or '**' for all", name), helpFor(c)}
-			}
+			*field = new(input.List(c.StringSlice(name)...))
 		}
 	}
 	if c.IsSet("no-verify") {
@@ -174,11 +172,6 @@ func updateWebhook(c *cli.Context, cl *client.Client, p *printer, id string) err
 }
 
 func listWebhooks(c *cli.Context, cl *client.Client, p *printer) error {
-	for _, name := range []string{"owner", "topic"} {
-		if c.IsSet(name) && c.String(name) == "" {
-			return &usage{"--" + name + " is empty; omit it to list all webhooks", helpFor(c)}
-		}
-	}
 	all, err := cl.Admin().FindWebhooks(c.Context, protocol.WebhookQuery{Owner: c.String("owner"), Topic: c.String("topic"), After: c.String("after"), Limit: c.Int("limit")})
 	if err != nil {
 		return err
@@ -254,7 +247,7 @@ func printTest(p *printer, t protocol.WebhookTest, err error) error {
 		return err
 	}
 	err = list(p, t, []protocol.WebhookTest{t}, []string{"STATUS", "DURATION", "ERROR", "RESPONSE"}, func(t protocol.WebhookTest) []string {
-		return []string{statusOf(t.Status), fmt.Sprint(t.DurationMS, " ms"), orDash(t.Error), orDash(t.Body)}
+		return []string{statusOf(t.Status), fmt.Sprint(t.DurationMS, " ms"), orDash(t.Error), orDash(excerpt(p, t.Body))}
 	})
 	if err == nil && !t.Delivered {
 		return fmt.Errorf("the endpoint did not return 2xx: %s", input.EscapeLine(t.Error))
@@ -262,15 +255,26 @@ func printTest(p *printer, t protocol.WebhookTest, err error) error {
 	return err
 }
 
+func attemptFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.IntFlag{Name: "limit", Value: 20, Usage: "list at most `N` attempts"},
+		&cli.BoolFlag{Name: "failed", Usage: "only attempts without a 2xx response"},
+		&cli.StringFlag{Name: "topic", Usage: "only attempts for events of `TOPIC`"},
+		&cli.StringFlag{Name: "event-id", Usage: "only attempts for the event with this `ID`"},
+	}
+}
+
 func listAttempts(c *cli.Context, cl *client.Client, p *printer, id string) error {
-	all, err := cl.Admin().WebhookAttempts(c.Context, id, c.Int("limit"))
+	all, err := cl.Admin().FindWebhookAttempts(c.Context, id, protocol.WebhookAttemptQuery{
+		Limit: c.Int("limit"), Failed: c.Bool("failed"), Topic: c.String("topic"), EventID: c.String("event-id"),
+	})
 	if err != nil {
 		return err
 	}
 	return list(p, all, all.Attempts, []string{"TIME", "TOPIC", "OFFSET", "ATTEMPT", "STATUS", "DURATION", "ERROR", "RESPONSE"}, func(a protocol.WebhookAttempt) []string {
 		return []string{
 			a.Time.Format("15:04:05.000"), a.Topic, fmt.Sprint(a.Offset), fmt.Sprint(a.Attempt), statusOf(a.Status),
-			fmt.Sprint(a.DurationMS, " ms"), orDash(a.Error), orDash(a.Response),
+			fmt.Sprint(a.DurationMS, " ms"), orDash(a.Error), orDash(excerpt(p, a.Response)),
 		}
 	})
 }
@@ -284,6 +288,7 @@ func deadLettersCommand() *cli.Command {
 		if err != nil {
 			return err
 		}
+		reportGaps(c, page.Gaps...)
 		if !page.UpToDate {
 			_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: more results; continue with --after %s\n", page.Cursor)
 		}
@@ -292,6 +297,19 @@ func deadLettersCommand() *cli.Command {
 			return []string{e.Time.Format(time.RFC3339), h["pushd-dead-topic"], h["pushd-dead-offset"], h["pushd-dead-reason"], orDash(h["pushd-dead-error"])}
 		})
 	})
+}
+
+// excerpt shortens a response, such as an HTML error page, to fit a line of a terminal.
+func excerpt(p *printer, body string) string {
+	const most = 60 // characters
+	if _, ok := p.out.(*terminal); !ok {
+		return body
+	}
+	text := []rune(strings.Join(strings.Fields(body), " "))
+	if len(text) > most {
+		text = append(text[:most], '…')
+	}
+	return string(text)
 }
 
 func statusOf(status *int) string {
