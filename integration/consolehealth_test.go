@@ -90,7 +90,7 @@ func TestTheGuideSiteHighlightsCodeAndFitsTheScreen(t *testing.T) {
 	u := openConsole(t, b, node, node)
 	for _, width := range []int{1280, 390} {
 		u.resizes(width)
-		for _, page := range []struct{ name, text, token string }{{"web-page", "<script", ".language-html .hljs-keyword"}, {"configuration", "PUSHD_NODE_NAME", ".hljs"}} {
+		for _, page := range []struct{ name, text, token string }{{"web-page", "<script", ".language-html .hljs-keyword"}, {"http-api", "/v1/topics", ".hljs"}, {"configuration", "PUSHD_NODE_NAME", ".hljs"}} {
 			u.calls("Page.navigate", map[string]any{"url": node.url("/docs/" + page.name)})
 			u.sees(page.text)
 			u.run(`new Promise(function look(done) { document.querySelector("` + page.token + `") ? done("") : requestAnimationFrame(() => look(done)); })`)

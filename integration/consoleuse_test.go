@@ -54,7 +54,9 @@ func (u *consoleUser) usesAll(victim *process, admin, reader string) []string {
 	u.usesTail()
 	u.usesPolicies()
 	u.usesWebhooks()
+	u.expandsAnErrorPage()
 	u.usesConnections()
+	u.usesRejections()
 	u.usesPusherApps()
 	u.usesRevocations()
 	u.usesTokens(admin, reader)
@@ -68,7 +70,7 @@ func (u *consoleUser) usesAll(victim *process, admin, reader string) []string {
 
 func (u *consoleUser) usesHeader(admin string) {
 	u.t.Helper()
-	for _, page := range []string{"Topics", "Policies", "Webhooks", "Connections", "Presence", "Pusher apps", "Cluster", "Tokens", "Revocations", "Overview"} {
+	for _, page := range []string{"Topics", "Policies", "Webhooks", "Connections", "Rejections", "Presence", "Pusher apps", "Cluster", "Tokens", "Revocations", "Overview"} {
 		u.presses(page)
 		u.shows("h1", page)
 	}
@@ -305,6 +307,8 @@ func (u *consoleUser) usesConnections() {
 	u.t.Helper()
 	u.other.eventSource("/v1/events?topic=room&presence=1&member=ann")
 	u.other.eventSource("/v1/events?topic=room&presence=1&member=bob&status=%22away%22")
+	u.visits("presence")
+	u.presses("room", "2 members in room")
 	u.visits("presence")
 	u.fills("Topic", "room")
 	u.presses("Show members", "2 members in room", "ann", `bob "away"`)

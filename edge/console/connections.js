@@ -1,8 +1,6 @@
 // Connections: the clients of all nodes.
-import { api, ask, button, bytes, count, field, h, notify, pager, put, repeat, table, when } from "./page.js";
+import { api, ask, button, bytes, count, field, h, notify, pager, put, repeat, table, TRANSPORTS, when } from "./page.js";
 import { rowLimit, scan } from "./scan.js";
-
-const TRANSPORTS = { websocket: "WebSocket", sse: "SSE", long_poll: "Long poll", http: "Other HTTP" };
 
 export function show(main, { query, signal }) {
   const list = h("div"), value = (name) => query.get(name) ?? "";

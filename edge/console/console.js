@@ -7,6 +7,7 @@ const PAGES = [
   ["policies", "Policies", "./policies.js"],
   ["webhooks", "Webhooks", "./webhooks.js"],
   ["connections", "Connections", "./connections.js"],
+  ["rejections", "Rejections", "./rejections.js"],
   ["presence", "Presence", "./presence.js"],
   ["pusher", "Pusher apps", "./pusher.js"],
   ["cluster", "Cluster", "./cluster.js"],

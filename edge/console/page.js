@@ -4,6 +4,9 @@ import { Client } from "../pushd.js";
 export const SERVER = new URL("..", import.meta.url).href; // the console may stand below a proxy's path
 const TOKEN_KEY = "pushd.token " + SERVER;
 export const client = new Client({ url: SERVER });
+/** @type {Record<string, string>} */
+export const TRANSPORTS = { websocket: "WebSocket", sse: "SSE", long_poll: "Long poll", http: "Other HTTP" };
+const TOKEN_COMMAND = "pushctl token --auth-hs256-key-file auth.key --sub operator --cap '**=*' --cap '$**=*'";
 const ACTION_MS = 30000; // a webhook's endpoint may take long to answer a test
 let asking = null; // the dialog for a token, while it is open
 let declined = false; // the user closed that dialog without a token
@@ -71,7 +74,7 @@ export function useToken(token) {
 export function changeToken(why = "") {
   return asking ??= ask({
     title: "Sign in",
-    text: [why && h("p", {}, why), h("p", {}, "The console keeps the token until you sign out or close this tab. Create one with ", h("code", {}, "pushctl token"), ".")],
+    text: [why && h("p", {}, why), h("p", {}, "The console keeps the token until you sign out or close this tab. To create one with all permissions, run this with the node's key file:"), h("pre.command", {}, TOKEN_COMMAND)],
     fields: [{ name: "token", label: "Token or API key", type: "password", required: true, pattern: "\\s*[ -~]+\\s*", title: "ASCII characters only" }],
     action: "Sign in",
   }).then((values) => {

@@ -28,3 +28,6 @@ export async function scan(list, query, matches, limit, signal) {
 
 /** The number of rows per page, from the address. @param {URLSearchParams} query */
 export const rowLimit = (query) => Math.min(Math.max(parseInt(query.get("limit") ?? "") || 50, 1), 1000);
+
+/** Makes a list of topics include those that have only subscribers or members. @param {URLSearchParams} query */
+export const withActive = (query) => new URLSearchParams([...query, ["active", "1"]]);

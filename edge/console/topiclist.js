@@ -1,8 +1,8 @@
 // The list of topics, with prefix search and sorting.
 import { badge, bytes, client, failure, field, h, number, pager, put, repeat, table, topicLink, when } from "./page.js";
-import { rowLimit, scan } from "./scan.js";
+import { rowLimit, scan, withActive } from "./scan.js";
 
-/** @typedef {{topic: string, epoch: number, last_offset: number, events: number, bytes: number, readers: number}} Topic */
+/** @typedef {{topic: string, epoch: number, last_offset: number, events: number, bytes: number, readers: number, has_members?: boolean}} Topic */
 
 const DEBOUNCE_MS = 150;
 const TOPICS_PER_READ = 20; // keeps the URL within a proxy's limit
@@ -26,11 +26,11 @@ export function listTopics(main, query, signal) {
     h("a.button", { href: "#/topics/**" }, "Tail all topics"));
   const load = async () => {
     const asked = query, prefix = query.get("prefix"), sort = query.get("sort"), limit = rowLimit(query);
-    const { items, next } = await scan("topics", query, (t) => prefix || !t.topic.startsWith("$"), sort ? Infinity : limit, signal);
+    const { items, next } = await scan("topics", withActive(query), (t) => prefix || !t.topic.startsWith("$"), sort ? Infinity : limit, signal);
     const topics = sort ? items.sort((a, b) => b[sort] - a[sort]).slice(0, limit) : items;
     const render = () => asked === query && put(list,
       table("Topics", ["Topic", "Events", "Size", "Subscribers", "Last offset", "Last event"],
-        topics.map((t) => [[topicLink(t.topic), " ", t.ended && badge("ended", "off")], number(t.events), bytes(t.bytes), number(t.readers), number(t.last_offset), when(times.get(versionOf(t))) || "–"]),
+        topics.map((t) => [[topicLink(t.topic), " ", t.ended && badge("ended", "off"), " ", t.has_members && badge("has members", "good")], number(t.events), bytes(t.bytes), number(t.readers), number(t.last_offset), when(times.get(versionOf(t))) || "–"]),
         prefix ? ["No topic has this prefix. Open ", topicLink(prefix), " to publish to it."] : "No topics. The first publish creates a topic."),
       sort ? items.length > limit && h("p.quiet", {}, `Top ${limit} of ${next ? "the first " : ""}${number(items.length)} topics. Enter a prefix to narrow the list.`) : pager("#/topics", query, next));
     if (!times.size) render();

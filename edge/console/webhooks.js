@@ -5,6 +5,7 @@ import { rowLimit, scan } from "./scan.js";
 
 const LEVELS = { active: "good", verifying: "warn", paused: "off", disabled: "bad" };
 const FORMATS = [["standard", "Standard Webhooks"], ["cloudevents", "CloudEvents"], ["envelope", "pushd envelope"], ["pusher", "Pusher"]];
+const SHORT_RESPONSE = 40; // characters
 const STARTS = [["earliest", "the oldest retained event"], ["@1h", "1 hour ago"], ["@24h", "24 hours ago"], ["@168h", "7 days ago"]];
 
 export function show(main, { item, query, signal }) {
@@ -63,18 +64,29 @@ const showSecret = (secret) => ask({ title: "Signing secret", cancel: "", action
 function showWebhook(main, id, signal) {
   const top = h("div"), attempts = h("div"), path = "/v1/webhooks/" + encodeURIComponent(id);
   const failed = h("input", { type: "checkbox", onchange: () => load().catch((err) => notify(err.message, true)) });
-  const title = h("h1", {}, "Webhook");
+  const title = h("h1", {}, "Webhook"), expanded = new Set();
   put(main, title, top, h("section", {}, h("h2", {}, "Latest attempts"), h("label.check", {}, failed, "Failed only"), attempts));
   const load = async () => {
     const [w, tried] = await Promise.all([api(path, { signal }), api(`${path}/attempts?limit=50${failed.checked ? "&failed=1" : ""}`, { signal })]);
     title.textContent = w.url;
     put(top, ...describe(w, path, load));
     put(attempts, table("Attempts", ["Status", "Event", "Attempt", "Time", "Duration", "Earliest retry", "Response", ""], tried.attempts.map((a) => [
-      badge(a.status ? String(a.status) : "no response", succeeded(a) ? "good" : "bad"), a.offset ? h("a", { href: `#/topics/${encodeURIComponent(a.topic)}?event=${a.offset}` }, `${a.topic}\u00a0#${a.offset}`) : a.topic || a.event_id, number(a.attempt), when(a.time), duration(a.duration_ms), when(a.next_attempt), succeeded(a) ? "" : a.response || a.error,
+      badge(a.status ? String(a.status) : "no response", succeeded(a) ? "good" : "bad"), a.offset ? h("a", { href: `#/topics/${encodeURIComponent(a.topic)}?event=${a.offset}` }, `${a.topic}\u00a0#${a.offset}`) : a.topic || a.event_id, number(a.attempt), when(a.time), duration(a.duration_ms), when(a.next_attempt), succeeded(a) ? "" : oneLine(a.response || a.error, `${a.time} ${a.event_id}`, expanded),
       a.offset > 0 && button("Resend", async () => { report(await api(path + "/resend", { method: "POST", body: { topic: a.topic, offset: a.offset } })); await load(); }),
     ]), "No attempts yet."));
   };
   repeat(signal, 3000, top, load);
+}
+
+/**
+ * Shows a long response, such as an HTML error page, as one line that expands.
+ * @param {string|undefined} text @param {string} key @param {Set<string>} expanded the keys that stay open when the table is refreshed
+ */
+function oneLine(text, key, expanded) {
+  if (!text || (text.length <= SHORT_RESPONSE && !text.trim().includes("\n"))) return text;
+  const ontoggle = () => (details.open ? expanded.add(key) : expanded.delete(key));
+  const details = h("details.response", { open: expanded.has(key), ontoggle }, h("summary", {}, h("code", {}, text.replace(/\s+/g, " "))), h("pre", { tabindex: "0" }, text));
+  return details;
 }
 
 const succeeded = (attempt) => attempt.status >= 200 && attempt.status < 300;
