@@ -375,6 +375,7 @@ func (g *Group) observe(o *raft.Observation) bool {
 func (g *Group) begin() {
 	term := g.Term()
 	if g.await(g.transport.ctx, g.raft.Barrier(g.store.opts.HeartbeatTimeout)) == nil {
+		g.established.Store(term)
 		g.transport.announce(term)
 	}
 }

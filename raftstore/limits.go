@@ -54,6 +54,7 @@ const (
 	campaignEvery = 250 * time.Millisecond // and then asks again
 	standAfter    = 20 * time.Millisecond  // between refusing a vote and standing for election
 	handoverLook  = 250 * time.Millisecond // within which voters have to answer a replica that is to take over
+	establishWait = 100 * time.Millisecond // for which Confirm waits until a new leader has applied its log
 	probeFor      = time.Second            // for which a leader whose connection broke is dialled again and again
 	probeEvery    = 20 * time.Millisecond
 	dialTimeout   = 2 * time.Second
