@@ -14,7 +14,7 @@ func HasApplicationFormat(b *Broker) bool {
 	return slices.ContainsFunc(b.replicas(), func(p *Partition) bool {
 		p.mu.RLock()
 		defer p.mu.RUnlock()
-		return stateFlags(p) > hasPolicies
+		return stateFlags(p) > hasPolicies || p.extendedLog
 	})
 }
 

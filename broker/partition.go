@@ -50,11 +50,12 @@ type Partition struct {
 
 	mu sync.RWMutex // guards what follows, but not the segments' unwritten bytes
 	replicatedState
-	tail    tail
-	written uint64 // records up to this position are on file; written <= position
-	closed  bool
-	waiters []waiter
-	sources []*feedSource // of streams to nodes without a replica; replaced, never changed
+	tail        tail
+	written     uint64 // records up to this position are on file; written <= position
+	closed      bool
+	extendedLog bool // an applied entry needs protocol version 6, whether or not it stored anything
+	waiters     []waiter
+	sources     []*feedSource // of streams to nodes without a replica; replaced, never changed
 
 	recentLosses topics.Losses
 	repairs      struct { // damaged records, by position

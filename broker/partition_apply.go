@@ -28,6 +28,7 @@ func (p *Partition) Apply(index uint64, entry []byte) any {
 		p.fail(err)
 	}
 	p.mu.Lock()
+	p.extendedLog = p.extendedLog || command.IsExtended(entry)
 	if index != 0 && index <= p.entry {
 		p.mu.Unlock()
 		return nil // the snapshot has it already

@@ -6,6 +6,9 @@ import "github.com/pushd/pushd/protocol/wire"
 // same. A replica that cannot read such events then stops, instead of skipping the entry as malformed.
 const versionExtended = 2
 
+// IsExtended reports whether an entry has a version that nodes below peer protocol 6 cannot read.
+func IsExtended(entry []byte) bool { return len(entry) > 0 && entry[0] > versionMakesID }
+
 // FinishPublish sets the version of a complete publish command from its events, and returns the entry.
 func FinishPublish(entry []byte) []byte {
 	r := wire.NewBinaryReader(entry[2:])

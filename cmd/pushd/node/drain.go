@@ -110,6 +110,7 @@ func (n *Node) Stop(ctx context.Context) {
 				n.log.Debug("could not notify the other nodes of the shutdown", "err", err)
 			}
 		}
+		(&downgradeGuard{n: n}).check() // for what was applied since the last pass
 		n.close()
 	})
 }
