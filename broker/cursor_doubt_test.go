@@ -64,6 +64,7 @@ func resumeAfterUnloggedRemoval(t *testing.T, cause string) {
 	for i, entry := range f.logs[0].entries {
 		other.p.Apply(uint64(i+1), entry)
 	}
+	other.logs[0].complete.Store(true)
 	plain := wantPages(t, f.fixture, cursor, "b1", "b2", "b3", "gap a 1-2 expired", "b4", "a3", "b5")
 	first, err := f.subscribe(cursor, "*").Pull(1)
 	f.check(err)

@@ -17,6 +17,7 @@ import (
 
 // memoryLog is a log of one replica: what is proposed is applied.
 type memoryLog struct {
+	complete  atomic.Bool
 	mu        sync.Mutex // guards what follows
 	partition *Partition
 	entries   [][]byte
@@ -43,6 +44,14 @@ func (l *memoryLog) Established(context.Context) error {
 		return ErrNotLeader
 	}
 	return nil
+}
+
+// Confirm lets a test declare a replica current although it cannot propose.
+func (l *memoryLog) Confirm(ctx context.Context) error {
+	if l.complete.Load() {
+		return nil
+	}
+	return l.Established(ctx)
 }
 
 // fixture is a broker of one node with its logs.

@@ -91,6 +91,9 @@ func newLeaders(b *Broker) *leaders.Set {
 			return string(leader), err
 		},
 		AskPositions: func(ctx context.Context, node string, req []byte) ([]byte, error) {
+			if node == b.options.Self {
+				return b.servePositions(ctx, req)
+			}
 			return b.call(ctx, node, MethodPositions, req)
 		},
 		Go: func(f func(ctx context.Context)) bool { return b.spawn(func() { f(b.running) }) },

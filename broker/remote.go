@@ -209,8 +209,9 @@ func (b *Broker) serveRead(ctx context.Context, req []byte) ([]byte, error) {
 		return nil, err
 	}
 	p.awaitBriefly(ctx, max(q.required, q.limits.began))
+	behind := !p.hasReached(q.required)
 	if start := q.startPosition(); start.Kind != wire.StartCursor {
-		if c.start = &start; !agrees(c, p) {
+		if c.start = &start; behind || !agrees(c, p) {
 			return nil, errNoReplica(q.partition)
 		}
 		c.beginAt(p.findStart(start, c.selectors))
@@ -227,6 +228,7 @@ func (b *Broker) serveRead(ctx context.Context, req []byte) ([]byte, error) {
 		b.startRepair(p, err)
 		return nil, b.unreadable(q.partition, err)
 	}
+	answer.end = answer.end && (!behind || q.upTo != 0)
 	answer.deleted, answer.ended = p.areDeleted(c.selectors), endedBy(p, c.selectors, answer.upTo)
 	return answer.append(nil), nil
 }

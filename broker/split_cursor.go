@@ -89,6 +89,7 @@ func (r cursorRouter) split(s catalog.Split) {
 			continue
 		}
 		if c.cancelFetch(); c.start != nil {
+			r.preparation.cancel()
 			r.preparation = nil
 		}
 		child := *c

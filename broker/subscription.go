@@ -77,9 +77,12 @@ func (s *Subscription) Poll(ctx context.Context, limit int) (Batch, error) {
 	asking, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	s.Settle(ctx)
+	s.awaitRecent(asking)
 	for b := newPage(limit); ; s.Settle(asking) {
 		r := s.lock()
+		recent := len(r.lagging()) == 0
 		err := r.pull(b)
+		b.UpToDate = b.UpToDate && (recent || b.Ended)
 		s.unlock()
 		switch {
 		case err != nil:
@@ -124,7 +127,7 @@ func (s *Subscription) Alone() bool {
 	return s.hasOneTopic() && !s.broker.readers.isNamedByOthers(s)
 }
 
-// Leads reports whether this node leads every partition that the reader follows. Then it lacks nothing that was
+// Leads reports whether this node has the only replica of every partition that the reader follows. Then it lacks nothing that was
 // acknowledged anywhere.
 func (s *Subscription) Leads() bool {
 	r := s.lock()
@@ -168,6 +171,7 @@ func (s *Subscription) Close() {
 	s.closed = true
 	s.armed.Store(nil)
 	if s.state != nil {
+		s.state.preparation.cancel()
 		for _, c := range s.state.cursors {
 			c.cancelFetch()
 		}

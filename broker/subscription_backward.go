@@ -44,6 +44,8 @@ func (s *Subscription) Before(ctx context.Context, at Boundary, limit int) (Batc
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	name := s.selectors[0].String()
+	current := s.broker.awaitAcked(ctx, []uint16{s.broker.catalog.Load().PartitionOf(name)})
+	ctx = AllowStale(ctx) // like any read, it returns what this node has, but is not up to date then
 	info, err := s.broker.Topic(ctx, name)
 	if protocol.CodeOf(err) == protocol.NoSuchTopic {
 		info = protocol.TopicInfo{Topic: name, FirstOffset: 1}
@@ -55,7 +57,7 @@ func (s *Subscription) Before(ctx context.Context, at Boundary, limit int) (Batc
 	}
 	r := backwardRead{page: newPage(limit), origin: s, topic: info, before: max(info.FirstOffset, min(at.Offset, info.LastOffset+1))}
 	r.filter, _ = s.Filter()
-	r.UpToDate = r.before > info.LastOffset
+	r.UpToDate = r.before > info.LastOffset && current
 	r.Ended = r.UpToDate && info.Ended
 	if err := r.fill(ctx); err != nil {
 		return Batch{}, err

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"context"
+	"sync/atomic"
+	"time"
 
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -11,10 +13,31 @@ import (
 // event loop.
 type preparation struct {
 	done    chan struct{} // closed when the work is done, or has taken too long
-	certain bool          // every leader has answered
+	certain bool          // this node is current
+	arrived time.Time     // when the work began
+	late    *lateStart    // nil unless the reader may not read history
 	starts  map[*partitionCursor]startPoint
 
 	forCatalog bool // it waits for a routing table instead, and certain says that the catalog was confirmed
+}
+
+// lateStart keeps a reader that may not read history waiting while this node is not current: the end of a stale replica
+// is in the past.
+type lateStart struct {
+	cancel  context.CancelFunc
+	current atomic.Bool
+}
+
+// allowsStart reports whether starts can become positions.
+func (p *preparation) allowsStart() bool {
+	return !p.forCatalog && p.isDone() && (p.certain || p.late == nil || p.late.current.Load())
+}
+
+// cancel stops waiting for the node to become current. p may be nil.
+func (p *preparation) cancel() {
+	if p != nil && p.late != nil {
+		p.late.cancel()
+	}
 }
 
 func (p *preparation) isDone() bool {
@@ -35,11 +58,11 @@ func (r *readState) isPrepared() bool {
 	if r.preparation == nil {
 		r.prepare()
 	}
-	return r.preparation == nil || !r.preparation.forCatalog && r.preparation.isDone()
+	return r.preparation == nil || r.preparation.allowsStart()
 }
 
-// prepare starts the preparation, if one is needed. Cursors need none, nor do starts in partitions that this node
-// leads.
+// prepare starts the preparation, if one is needed. Cursors need none, nor do starts in partitions whose only
+// replica is here.
 func (r *readState) prepare() {
 	var partitions []uint16
 	for _, c := range r.cursors {
@@ -61,9 +84,15 @@ func (r *readState) prepare() {
 		return
 	}
 	s := r.Subscription // which may have another state at the end
-	preparation := &preparation{done: make(chan struct{}), starts: map[*partitionCursor]startPoint{}}
+	preparation := &preparation{done: make(chan struct{}), arrived: time.Now(), starts: map[*partitionCursor]startPoint{}}
+	ctx := s.broker.running
+	if r.options.has(onlyNew) {
+		preparation.late = &lateStart{}
+		ctx, preparation.late.cancel = context.WithCancel(ctx)
+	}
 	if s.broker.spawn(func() {
-		preparation.certain = s.broker.awaitAcked(partitions)
+		defer preparation.cancel()
+		preparation.certain = s.broker.awaitAcked(ctx, partitions)
 		for _, c := range scans {
 			if p := s.broker.local(c.partition); p != nil {
 				preparation.starts[c.partitionCursor] = p.findStart(c.from, c.selectors)
@@ -71,32 +100,23 @@ func (r *readState) prepare() {
 		}
 		close(preparation.done)
 		s.Wake()
+		if !preparation.allowsStart() && s.broker.awaitCurrent(ctx, partitions, preparation.arrived) {
+			preparation.late.current.Store(true)
+			s.Wake()
+		}
 	}) {
 		r.preparation = preparation
 	}
 }
 
-// awaitAcked waits, a second at most, until the replicas here have what was acknowledged before the call. certain is
-// false if a leader did not answer.
-func (b *Broker) awaitAcked(partitions []uint16) (certain bool) {
-	ctx, cancel := context.WithTimeout(b.running, settleTimeout)
-	defer cancel()
-	certain = b.leaders.LearnPositions(ctx, partitions)
-	for _, id := range partitions {
-		if p := b.local(id); p != nil {
-			p.AwaitPosition(ctx, b.leaders.Acked.Get(id))
-		}
-	}
-	return certain
-}
-
-// isUncertain reports whether a leader was silent when the reader began and has not answered since.
+// isUncertain reports whether this node may still lack what was acknowledged before the reader began.
 func (r *readState) isUncertain() bool {
 	if r.preparation == nil || r.preparation.certain {
 		return false
 	}
 	for _, c := range r.cursors {
-		if leader, _ := r.broker.Leader(c.partition); r.broker.leaders.IsSilent(c.partition, leader) {
+		if !r.broker.isCurrent(c.partition, r.preparation.arrived) {
+			r.broker.leaders.KeepCurrent(c.partition)
 			return true
 		}
 	}

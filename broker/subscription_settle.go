@@ -45,7 +45,7 @@ func (r *readState) beginAtArrival() {
 func (s *Subscription) Settled() bool {
 	r := s.lock()
 	defer s.unlock()
-	return r.beginIfSettled()
+	return r.beginIfSettled() && len(r.lagging()) == 0
 }
 
 // beginIfSettled begins if there is nothing to wait for, and reports whether that is so.

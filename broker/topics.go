@@ -25,7 +25,8 @@ type topicsQuery struct {
 	Prefix     string   `json:"prefix,omitempty"`
 	After      string   `json:"after,omitempty"`
 	Limit      int      `json:"limit,omitempty"`
-	Splits     int      `json:"splits,omitempty"` // the generation of the caller's routing table
+	Required   uint64   `json:"required,omitempty"` // the replica must have reached this position
+	Splits     int      `json:"splits,omitempty"`   // the generation of the caller's routing table
 }
 
 // Topic describes one topic. If there is none of that name, the error is [protocol.NoSuchTopic].
@@ -86,18 +87,24 @@ func listRouted(ctx context.Context, b *Broker, q topicsQuery) ([]protocol.Topic
 			q.Partitions = append(q.Partitions, id)
 		}
 	}
-	b.leaders.LearnPositions(ctx, q.Partitions)
+	current, err := b.awaitListable(ctx, q.Partitions)
+	if err != nil {
+		return nil, err
+	}
 	lists := make([][]protocol.TopicInfo, len(q.Partitions))
 	var asking errgroup.Group
 	var stale error
 	for i, id := range q.Partitions {
 		if p := b.local(id); p != nil {
-			p.awaitBriefly(ctx, b.leaders.Acked.Get(id))
 			list, err := listAgreed(p, q)
 			lists[i], stale = list, cmp.Or(stale, err)
 			continue
 		}
 		asking.Go(func() (err error) {
+			q := q
+			if current {
+				q.Required = b.leaders.Acked.Get(id)
+			}
 			lists[i], err = b.askTopics(ctx, id, q)
 			return err
 		})
@@ -145,6 +152,9 @@ func (b *Broker) serveTopics(ctx context.Context, req []byte) ([]byte, error) {
 	}
 	p := b.local(q.Partitions[0])
 	if p == nil {
+		return nil, errNoReplica(q.Partitions[0])
+	}
+	if p.awaitBriefly(ctx, q.Required); !p.hasReached(q.Required) {
 		return nil, errNoReplica(q.Partitions[0])
 	}
 	list, err := listAgreed(p, q)

@@ -12,7 +12,7 @@ type Proof uint8
 
 // The proofs of leadership.
 const (
-	NoProof     Proof = iota // immediate, but a deposed leader may respond: not for irreversible decisions
+	NoProof     Proof = iota // immediate, but a deposed leader of an older release may respond: not for irreversible decisions
 	ByHeartbeat              // waits for the next heartbeats, and writes nothing
 	ByCommit                 // fast, but appends to the log
 )
@@ -108,9 +108,12 @@ func (v *View) Change(ctx context.Context, c Command) (index uint64, err error) 
 
 // Newest returns the catalog for display: the leader's version, or this node's copy if the leader does not respond.
 func (v *View) Newest(ctx context.Context) *Catalog {
-	_ = v.reach(ctx, NoProof)
+	_ = v.Refresh(ctx)
 	return v.Current()
 }
+
+// Refresh returns nil once this node has the leader's version. Unlike [View.Confirm], it writes nothing.
+func (v *View) Refresh(ctx context.Context) error { return v.reach(ctx, NoProof) }
 
 // Confirm returns nil once this node has every change that was acknowledged before the call. It needs the catalog's
 // quorum.

@@ -20,6 +20,7 @@ const (
 	askTimeout      = 5 * time.Second        // for which a question waits, since other readers may use the answer
 	unlistedFor     = 5 * time.Second        // for which a reported leader is trusted although the catalog has moved its replica away
 	askPause        = 20 * time.Millisecond  // between attempts to find a leader
+	maxPartitions   = 1024                   // in one question
 	maxNodeName     = 255                    // bytes of a node's id
 )
 
@@ -29,6 +30,15 @@ type Log interface {
 	// Established returns nil once this node leads and has applied what earlier leaders have acknowledged. If ctx has ended, it
 	// does not wait.
 	Established(ctx context.Context) error
+}
+
+// confirm returns nil once a log has everything that was acknowledged before the call. A log that another leader can
+// replace has the method Confirm, which asks its quorum.
+func confirm(ctx context.Context, log Log) error {
+	if quorum, ok := log.(interface{ Confirm(context.Context) error }); ok {
+		return quorum.Confirm(ctx)
+	}
+	return log.Established(ctx)
 }
 
 // Options configure a [Set].
@@ -52,7 +62,10 @@ type Set struct {
 	known map[uint16]hint // the leaders of partitions that this node has no replica of, as other nodes have said
 	nodes map[string]*nodeQuestions
 	// silent holds, by partition, the leader that did not answer in time. Readers do not wait for it until it answers.
-	silent map[uint16]string
+	silent    map[uint16]string
+	confirmed map[uint16]confirmations
+	wanted    map[uint16]time.Time // the partitions to renew, and when they were last read; renew runs while there are any
+	renewed   chan struct{}        // closed after a round of renewals
 }
 
 // hint is a leader that another node has reported.
@@ -63,7 +76,10 @@ type hint struct {
 
 // New returns a set that knows nothing yet.
 func New(o Options) *Set {
-	return &Set{Options: o, known: map[uint16]hint{}, nodes: map[string]*nodeQuestions{}, silent: map[uint16]string{}}
+	return &Set{
+		Options: o, known: map[uint16]hint{}, nodes: map[string]*nodeQuestions{}, silent: map[uint16]string{},
+		confirmed: map[uint16]confirmations{}, wanted: map[uint16]time.Time{}, renewed: make(chan struct{}),
+	}
 }
 
 // NoteLeader remembers what another node has said about a partition's leader.

@@ -5,13 +5,15 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// A start like latest or -1 has to come after everything that any node has acknowledged. So a node that does not lead asks the
-// leaders how far they are. One question to a node is under way at a time. Readers that come meanwhile share the next one.
+// A start like latest or -1 has to come after everything that any node has acknowledged. So a node asks the leaders,
+// itself included, how far they are, and each leader asks its quorum whether it still leads.
+// One question to a node is under way at a time. Readers that come meanwhile share the next one.
 
 // nodeQuestions are the questions to one node.
 type nodeQuestions struct {
@@ -21,15 +23,15 @@ type nodeQuestions struct {
 
 type positionQuestion struct {
 	partitions []uint16
-	done       chan struct{}   // closed once the node has answered or failed
-	answered   map[uint16]bool // the partitions that the node leads
+	done       chan struct{}     // closed once the node has answered or failed
+	answered   map[uint16]uint64 // the positions of the partitions that the node leads
 }
 
-// HasAllAcked reports whether the replica here certainly has everything that was acknowledged. That is so if this node
-// leads.
+// HasAllAcked reports whether the replica here certainly has everything that was acknowledged. Without a round trip,
+// only a partition's single replica does.
 func (s *Set) HasAllAcked(partition uint16) bool {
 	log := s.Log(partition)
-	return log != nil && log.Established(endedContext) == nil
+	return log != nil && confirm(endedContext, log) == nil
 }
 
 // endedContext makes calls return at once.
@@ -42,16 +44,11 @@ var endedContext = func() context.Context {
 // LearnPositions returns once this node knows the position of everything that was acknowledged before the call, or once
 // a leader has been silent for Timeout. certain is false if one was silent.
 func (s *Set) LearnPositions(ctx context.Context, partitions []uint16) (certain bool) {
+	caller := ctx
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	for certain = true; ; {
-		byLeader := map[string][]uint16{}
-		for _, id := range partitions {
-			if !s.HasAllAcked(id) {
-				leader, _ := s.Leader(id)
-				byLeader[leader] = append(byLeader[leader], id)
-			}
-		}
+		byLeader := s.byLeader(partitions)
 		questions := map[string]*positionQuestion{}
 		for leader, list := range byLeader {
 			questions[leader] = s.askPositions(leader, list)
@@ -62,9 +59,11 @@ func (s *Set) LearnPositions(ctx context.Context, partitions []uint16) (certain 
 				certain = false
 				continue
 			}
-			left := questions[leader].await(ctx, list)
+			left := questions[leader].await(ctx, list, &s.Acked)
 			if len(left) > 0 && ctx.Err() != nil {
-				s.noteSilent(leader, left)
+				if caller.Err() == nil {
+					s.noteSilent(leader, left)
+				}
 				certain = false
 				continue
 			}
@@ -85,6 +84,18 @@ func (s *Set) LearnPositions(ctx context.Context, partitions []uint16) (certain 
 	}
 }
 
+// byLeader groups the partitions whose leaders have to be asked.
+func (s *Set) byLeader(partitions []uint16) map[string][]uint16 {
+	groups := map[string][]uint16{}
+	for _, id := range partitions {
+		if !s.HasAllAcked(id) {
+			leader, _ := s.Leader(id)
+			groups[leader] = append(groups[leader], id)
+		}
+	}
+	return groups
+}
+
 // askPositions adds partitions to the next question to a node.
 func (s *Set) askPositions(node string, partitions []uint16) *positionQuestion {
 	s.mu.Lock()
@@ -95,7 +106,7 @@ func (s *Set) askPositions(node string, partitions []uint16) *positionQuestion {
 		s.nodes[node] = to
 	}
 	if to.next == nil {
-		to.next = &positionQuestion{done: make(chan struct{}), answered: map[uint16]bool{}}
+		to.next = &positionQuestion{done: make(chan struct{})}
 	}
 	q := to.next
 	for _, id := range partitions {
@@ -116,13 +127,15 @@ func (s *Set) askPositions(node string, partitions []uint16) *positionQuestion {
 // sendQuestions sends one question after the other to a node until no reader waits.
 func (s *Set) sendQuestions(ctx context.Context, node string, to *nodeQuestions) {
 	for q := to.asked; q != nil; {
+		asked := time.Now()
 		answered := s.askNode(ctx, node, q.partitions)
 		s.mu.Lock()
 		if answered != nil {
 			maps.DeleteFunc(s.silent, func(_ uint16, leader string) bool { return leader == node })
 		}
-		for id := range answered {
+		for id, position := range answered {
 			delete(s.silent, id)
+			s.confirmed[id] = s.confirmed[id].with(confirmation{asked, position})
 		}
 		q.answered = answered
 		close(q.done)
@@ -134,8 +147,8 @@ func (s *Set) sendQuestions(ctx context.Context, node string, to *nodeQuestions)
 	}
 }
 
-// askNode asks one node. It returns the partitions that the node leads, nil if it has not answered.
-func (s *Set) askNode(ctx context.Context, node string, partitions []uint16) (answered map[uint16]bool) {
+// askNode asks one node. It returns the positions of the partitions that the node leads, nil if it has not answered.
+func (s *Set) askNode(ctx context.Context, node string, partitions []uint16) (answered map[uint16]uint64) {
 	if node == "" {
 		return nil
 	}
@@ -149,7 +162,7 @@ func (s *Set) askNode(ctx context.Context, node string, partitions []uint16) (an
 	if err != nil {
 		return nil
 	}
-	answered = map[uint16]bool{}
+	answered = map[uint16]uint64{}
 	r := wire.NewBinaryReader(answer)
 	for _, id := range partitions {
 		leads, position, leader := r.Byte() == 1, r.Uvarint(), r.Text(maxNodeName)
@@ -157,9 +170,8 @@ func (s *Set) askNode(ctx context.Context, node string, partitions []uint16) (an
 		case r.Err() != nil:
 			return answered
 		case leads:
-			s.Acked.Advance(id, position)
 			s.NoteLeader(id, node)
-			answered[id] = true
+			answered[id] = position
 		case leader != "":
 			s.NoteLeader(id, leader)
 		}
@@ -167,14 +179,21 @@ func (s *Set) askNode(ctx context.Context, node string, partitions []uint16) (an
 	return answered
 }
 
-// await waits for the answer, and returns the partitions that the node has not answered for.
-func (q *positionQuestion) await(ctx context.Context, partitions []uint16) (left []uint16) {
+// await waits for the answer, and advances acked. It returns the partitions that the node has not answered for.
+func (q *positionQuestion) await(ctx context.Context, partitions []uint16, acked *Acked) (left []uint16) {
 	select {
 	case <-q.done:
 	case <-ctx.Done():
 		return partitions
 	}
-	return slices.DeleteFunc(slices.Clone(partitions), func(id uint16) bool { return q.answered[id] })
+	for _, id := range partitions {
+		if position, ok := q.answered[id]; ok {
+			acked.Advance(id, position)
+		} else {
+			left = append(left, id)
+		}
+	}
+	return left
 }
 
 // noteSilent notes that a leader is silent, so that readers do not wait for it until it answers. leader is "" if these
@@ -207,18 +226,23 @@ func (s *Set) IsSilent(partition uint16, leader string) bool {
 // or else which node does. end returns the position of the last event of a replica here.
 func (s *Set) Positions(ctx context.Context, req []byte, end func(partition uint16) uint64) (answer []byte, err error) {
 	r := wire.NewBinaryReader(req)
-	for range r.Count(1<<16, 1) {
+	parts := make([][]byte, r.Count(maxPartitions, 1))
+	var confirming sync.WaitGroup
+	for i := range parts {
 		id := uint16(r.Uvarint())
-		log := s.Log(id)
-		switch {
-		case log == nil:
-			answer = wire.AppendBytes(append(answer, 0, 0), "")
-		case log.Established(ctx) != nil:
-			leader, _ := log.Leader()
-			answer = wire.AppendBytes(append(answer, 0, 0), leader)
-		default:
-			answer = wire.AppendBytes(binary.AppendUvarint(append(answer, 1), end(id)), "")
-		}
+		confirming.Go(func() {
+			log := s.Log(id)
+			switch {
+			case log == nil:
+				parts[i] = wire.AppendBytes([]byte{0, 0}, "")
+			case confirm(ctx, log) != nil:
+				leader, _ := log.Leader()
+				parts[i] = wire.AppendBytes([]byte{0, 0}, leader)
+			default:
+				parts[i] = wire.AppendBytes(binary.AppendUvarint([]byte{1}, end(id)), "")
+			}
+		})
 	}
-	return answer, r.Err()
+	confirming.Wait()
+	return slices.Concat(parts...), r.Err()
 }

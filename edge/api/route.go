@@ -37,7 +37,8 @@ func NewRoutes(parts ...[]Route) Routes {
 		list[i].segments = strings.Split(list[i].Path[1:], "/")
 		list[i].spanning = slices.IndexFunc(list[i].segments, func(s string) bool { return strings.HasSuffix(s, "...}") })
 		if get := list[i].Methods[http.MethodGet]; get != nil {
-			list[i].Methods[http.MethodHead] = get // net/http leaves out the body
+			get = acceptingStale(get)
+			list[i].Methods[http.MethodGet], list[i].Methods[http.MethodHead] = get, get // net/http leaves out the body
 		}
 		if remove := list[i].Methods[http.MethodDelete]; remove != nil {
 			list[i].Methods[http.MethodDelete] = unconditional(remove, list[i].deleteKeys...)

@@ -7,6 +7,7 @@ const (
 	CheckedFrames     Feature = iota // frames of calls have a checksum, unless TLS has
 	ForgottenNodes                   // the catalog forgets a node that may return
 	GeneratedIDs                     // replicas generate the ids of events that have none
+	LeaderPositions                  // a leader says how far its partitions are
 	VersionedCatalog                 // catalog entries and snapshots have a version
 	LoggedPolicies                   // a partition's log holds the retention policies
 	WideCursors                      // cursors of version 4
@@ -28,9 +29,10 @@ const (
 const Newest = 7
 
 var since = [...]uint8{
-	CheckedFrames:  2,
-	ForgottenNodes: 3,
-	GeneratedIDs:   4,
+	CheckedFrames:   2,
+	ForgottenNodes:  3,
+	GeneratedIDs:    4,
+	LeaderPositions: 4,
 
 	VersionedCatalog:  5,
 	LoggedPolicies:    5,

@@ -157,7 +157,7 @@ func (c *Client) sendOnce(ctx context.Context, server string, r request) (resp *
 
 // getJSON reads a JSON answer.
 func getJSON[T any](ctx context.Context, c *Client, path string) (T, error) {
-	return askJSON[T](ctx, c, request{method: http.MethodGet, path: path})
+	return askJSON[T](ctx, c, request{method: http.MethodGet, path: withStale(ctx, path)})
 }
 
 // sendJSON sends v and returns the answer.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
@@ -21,7 +22,24 @@ type BackupOptions struct {
 	Revocations    bool
 	Webhooks       bool
 	WebhookSecrets bool                     // with Webhooks: their secrets and header values, unencrypted
+	Stale          bool                     // save the server's own state if it cannot reach a quorum; acknowledged events may be missing
 	Progress       func(done, total uint64) // events written, and an estimate of all; may be nil
+}
+
+// maxStalledPages limits the consecutive pages of a backup that make no progress.
+const maxStalledPages = 10
+
+type acceptStale struct{}
+
+// withStale adds stale=1 to a path during a backup with [BackupOptions].Stale.
+func withStale(ctx context.Context, path string) string {
+	switch {
+	case ctx.Value(acceptStale{}) == nil:
+		return path
+	case strings.Contains(path, "?"):
+		return path + "&stale=1"
+	}
+	return path + "?stale=1"
 }
 
 // BackupResult counts what a snapshot contains.
@@ -36,6 +54,9 @@ type BackupResult struct {
 func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (BackupResult, error) {
 	b := backup{admin: a, options: o, out: bufio.NewWriter(w)}
 	markPlain := plainMarker(w)
+	if o.Stale {
+		ctx = context.WithValue(ctx, acceptStale{}, true)
+	}
 	// The topics are listed before the webhooks, so every listed event is either delivered or in a webhook's backlog.
 	for _, step := range []func(context.Context) error{b.saveHead, b.saveRevocations, b.readWebhooks, b.saveEvents} {
 		if err := step(ctx); err != nil {
@@ -135,6 +156,7 @@ func (b *backup) readWebhooks(ctx context.Context) error {
 func (b *backup) saveEvents(ctx context.Context) error {
 	missing, total := maps.Clone(b.topics), b.topics.events()
 	maps.DeleteFunc(missing, func(_ string, t protocol.TopicInfo) bool { return t.Events == 0 })
+	stalled := 0
 	for after, upToDate := "earliest", false; !upToDate && len(missing) > 0; {
 		page, err := b.admin.client.history(ctx, snapshotTopics, after, protocol.MaxPageEvents)
 		if err != nil {
@@ -157,9 +179,26 @@ func (b *backup) saveEvents(ctx context.Context) error {
 		if b.options.Progress != nil {
 			b.options.Progress(b.Events, total)
 		}
+		if stalled++; page.UpToDate || page.Cursor != after {
+			stalled = 0
+		} else if b.options.Stale {
+			break
+		} else if err := b.tryAnotherServer(ctx, stalled); err != nil {
+			return err
+		}
 		after, upToDate = page.Cursor, page.UpToDate
 	}
 	return b.saveExpiredEnds()
+}
+
+// tryAnotherServer follows a page from a server that has nothing more, but is not up to date.
+func (b *backup) tryAnotherServer(ctx context.Context, stalled int) error {
+	c := b.admin.client
+	err := protocol.NoLeader.Errorf("%s cannot confirm with a quorum that it has all events; retry, or use another node", c.Server())
+	if c.leave(c.Server()); stalled >= maxStalledPages || !sleep(ctx, c.backoff(stalled, err)) {
+		return err
+	}
+	return nil
 }
 
 func (b *backup) saveEvent(e *protocol.Event) error {

@@ -28,6 +28,7 @@ before it started. Webhooks are optional. It excludes keys and presence.`,
 				Flags: append(clientFlags(),
 					&cli.BoolFlag{Name: "webhooks", Usage: "include webhooks, without their secrets and header values"},
 					&cli.BoolFlag{Name: "webhook-secrets", Usage: "include webhooks with their secrets and header values, unencrypted"},
+					&cli.BoolFlag{Name: "stale", Usage: "save the node's own state even if it cannot reach a quorum; acknowledged events may be missing"},
 				),
 			},
 			{
@@ -69,6 +70,7 @@ func saveSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 	saving := newProgress(c.App.ErrWriter, "saved", "events")
 	result, err := cl.Admin().Backup(c.Context, f, client.BackupOptions{
 		Revocations: mayReadRevocations(c, cl), Webhooks: c.Bool("webhooks") || c.Bool("webhook-secrets"), WebhookSecrets: c.Bool("webhook-secrets"),
+		Stale:    c.Bool("stale"),
 		Progress: func(done, total uint64) { saving.pass(float64(done), float64(total)) },
 	})
 	saving.line.clear()

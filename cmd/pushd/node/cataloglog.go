@@ -34,7 +34,7 @@ func (l catalogLog) LeaderIndex(ctx context.Context, proof catalog.Proof) (uint6
 	case proof == catalog.ByHeartbeat:
 		return l.Commit(ctx, proveByHeartbeat)
 	case leader == l.n.dir.NodeID:
-		err := l.n.catalogGroup.Established(ctx)
+		err := l.n.catalogGroup.Confirm(ctx)
 		return l.Applied(), err
 	}
 	response, err := l.n.link.Call(ctx, leader, methodCatalogEnd, nil)

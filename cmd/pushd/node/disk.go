@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"time"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
@@ -91,7 +92,7 @@ func (n *Node) doubtReplicas() {
 	}
 	for _, r := range n.groups.all() {
 		if r.current.Load() && !r.IsLeader() {
-			r.goal.Store(0)
+			r.doubted = time.Now()
 			r.current.Store(false)
 		}
 	}

@@ -23,12 +23,10 @@ type replica struct {
 	store *raftstore.Store
 	self  string
 	// current is true once the replica has had everything that its leader had
-	// at some time after it was opened. Before, its data may be hours old, so
+	// at some time after doubted. Before, its data may be hours old, so
 	// readers are served from another node.
-	current atomic.Bool
-	// goal is that position of the leader plus one, 0 while it is unknown. It
-	// does not move, because under load a replica is always slightly behind.
-	goal       atomic.Uint64
+	current    atomic.Bool
+	doubted    time.Time // when it was opened, or last fell behind; only reconcile changes it
 	releases   releases
 	divergence divergence
 

@@ -28,6 +28,7 @@ const (
 type healthPort struct {
 	server  http.Server
 	handler atomic.Pointer[http.Handler] // nil while the node is starting
+	failure atomic.Pointer[error]        // why the node cannot continue; nil while it can
 	wg      sync.WaitGroup
 }
 
@@ -57,6 +58,8 @@ func (h *healthPort) serve(handler http.Handler) { h.handler.Store(&handler) }
 
 func (h *healthPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch handler := h.handler.Load(); {
+	case h.failure.Load() != nil && r.URL.Path != "/metrics":
+		http.Error(w, "the node has failed and is stopping; its log has the cause", http.StatusServiceUnavailable)
 	case handler != nil:
 		(*handler).ServeHTTP(w, r)
 	case r.URL.Path == "/livez":

@@ -35,6 +35,8 @@ const (
 	strayFor        = 3 * time.Second        // a replica that the catalog gives to others is kept so long
 	releaseFor      = 5 * time.Second        // a node that was told to drop a replica does not get it again
 	defaultDrain    = 25 * time.Second       // less than the 30 s after which orchestrators kill
+	stopGrace       = 3 * time.Second        // after the drain, until the node exits whatever has not stopped
+	listPatience    = 2 * time.Second        // for which a list waits for the catalog's leader
 	noticeLimit     = 5 * time.Second        // a stopping node serves on so that who probes it learns of it
 	noticeProbes    = 3                      // probes that have to fail for a load balancer to believe it
 	moveRate        = 2000                   // clients that one node takes over in a second from those that drain

@@ -197,7 +197,7 @@ func (n *Node) openStore() (err error) {
 	n.catalogState = catalog.NewStateMachine()
 	n.catalog = catalog.NewView(n.catalogState, catalogLog{n})
 	n.broker = broker.New(broker.Options{
-		Self: n.dir.NodeID, Dir: n.dir.File("part"), Peers: newBrokerPeers(n.link, n.gossip), Log: n.log, Damaged: n.partitionDamaged, Answered: n.telemetry.Publish, Fatal: n.segmentFailed, Now: n.clock.Now,
+		Self: n.dir.NodeID, Dir: n.dir.File("part"), Peers: reportedPositions{newBrokerPeers(n.link, n.gossip), n}, Log: n.log, Damaged: n.partitionDamaged, Answered: n.telemetry.Publish, Fatal: n.segmentFailed, Now: n.clock.Now,
 		Catalog: n.catalog, Protocol: n.spoken,
 		RewriteRate: n.cfg.TransferMiB << 20 / 2, // each byte is read and written
 	})
@@ -241,8 +241,8 @@ func (n *Node) openEdge(run context.Context) error {
 	}
 	n.revocations = revocations{n, time.Now(), auth}
 	n.edge = edge.New(edge.Options{
-		Broker: n.broker, Topics: clientBroker{n.broker, n}, Cluster: clusterAPI{n}, Clients: clientsAPI{n}, Policies: policies{n}, Presence: presenceAPI{n}, Metrics: n.telemetry.Handler, Debug: n.debugHandler(), Webhooks: webhook.Registry{Dispatcher: n.webhooks},
-		Sockets: n.pusher.Sockets(), Routes: n.pusher.Routes,
+		Broker: n.broker, Topics: clientBroker{n.broker, n}, Cluster: clusterAPI{n}, Clients: clientsAPI{n}, Policies: policies{n}, Presence: presenceAPI{n}, Metrics: n.telemetry.Handler, Debug: n.debugHandler(), Webhooks: currentWebhooks{webhook.Registry{Dispatcher: n.webhooks}, n},
+		Sockets: n.pusher.Sockets(), Routes: n.pusher.Routes, Rejections: n.rejections,
 		Docs: docs.Handler(), Health: n, Log: n.log, Tracer: n.telemetry.Tracer(), DrainWindow: n.drainWindow, Deflate: n.cfg.WSDeflate, Limits: n.cfg.Limits,
 		Auth: auth, Revocations: n.revocations, Secret: func() []byte { return n.catalog.Current().CursorKey }, TicketTime: n.cfg.TicketTime, Origins: n.cfg.AllowOrigin, AnyHost: n.cfg.InsecureNoAuth, Proxies: n.proxies,
 	})
@@ -260,11 +260,14 @@ func (n *Node) openEdge(run context.Context) error {
 // GossipAddr returns the address that other nodes join.
 func (n *Node) GossipAddr() string { return n.gossip.Self().GossipAddr }
 
-// fail ends the node, once.
+// fail ends the node. The first reason is the one that counts. It is logged here, because stopping may hang.
 func (n *Node) fail(err error) {
+	if !errors.Is(err, errRemoved) && n.health.failure.CompareAndSwap(nil, &err) {
+		n.log.Error("this node cannot continue and is stopping", "err", err)
+	}
 	select {
 	case n.fatal <- err:
-	default: // the first reason is the one that counts
+	default:
 	}
 }
 

@@ -39,6 +39,7 @@ const (
 	methodDisconnect   = internode.Disconnect
 	methodStats        = internode.Stats
 	methodCatalogEnd   = internode.CatalogEnd
+	methodRejections   = internode.Rejections
 	methodRepair       = internode.Repair
 	methodPusher       = internode.Pusher
 	methodPusherRecord = internode.PusherRecord
@@ -85,8 +86,9 @@ func (n *Node) answers() map[uint8]peer.Handler {
 		methodConnections: func(_ context.Context, _ string, req []byte) ([]byte, error) { return n.serveConnections(req) },
 		methodDisconnect:  func(_ context.Context, _ string, req []byte) ([]byte, error) { return nil, n.disconnect(string(req)) },
 		methodStats:       func(_ context.Context, _ string, req []byte) ([]byte, error) { return n.serveStats(req) },
+		methodRejections:  n.serveRejections,
 		methodCatalogEnd: func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
-			if err := n.catalogGroup.Established(ctx); err != nil {
+			if err := n.catalogGroup.Confirm(ctx); err != nil {
 				return nil, err
 			}
 			return binary.LittleEndian.AppendUint64(nil, n.catalogGroup.Applied()), nil

@@ -16,11 +16,10 @@ import (
 // leader.
 type policies struct{ n *Node }
 
-// List refuses to return a half-replayed list, because clients base backups and policy changes on it.
+// List refuses to return a stale list, because clients base backups and policy changes on it.
 func (p policies) List(ctx context.Context) ([]protocol.Policy, error) {
-	p.n.newestCatalog(ctx)
-	if !p.n.catalog.CaughtUp() && !p.n.confirmCatalog(ctx) {
-		return nil, protocol.NoLeader.Errorf("this node has not reached the catalog's leader since it started, so its policies may be outdated; retry, or ask another node")
+	if err := p.n.requireCurrentCatalog(ctx, "policies"); err != nil {
+		return nil, err
 	}
 	return p.n.catalog.Current().Policies, nil
 }

@@ -76,55 +76,22 @@ func (n *Node) noteFounded(partitions int) {
 	}
 }
 
-// catchUp finds out which replicas have caught up with their leaders. It
-// reports whether some have not.
+// catchUp admits the replicas that have caught up with their leaders. It reports whether some had not.
 func (n *Node) catchUp(ctx context.Context) (lacking bool) {
-	var wg sync.WaitGroup
-	following := map[string][]uint16{} // by leader
-	for _, p := range n.groups.stale() {
-		lacking = true
-		r, ok := n.groups.get(p)
-		if !ok {
-			continue
-		}
-		if r.IsLeader() {
-			limited, cancel := context.WithTimeout(ctx, statusTimeout)
-			if r.Barrier(limited) == nil {
-				wg.Go(func() { r.admit(ctx, n.broker, p) })
-			}
-			cancel()
-		} else if goal := r.goal.Load(); goal > 0 {
-			if n.broker.Position(p) >= goal-1 {
-				wg.Go(func() { r.admit(ctx, n.broker, p) })
-			}
-		} else if leader, known := r.Leader(); known {
-			following[leader] = append(following[leader], p)
+	since := map[uint16]time.Time{}
+	for p, r := range n.groups.all() {
+		if !r.current.Load() {
+			since[p] = r.doubted
 		}
 	}
-	for leader, partitions := range following {
-		wg.Go(func() { n.compare(ctx, leader, partitions) })
+	var wg sync.WaitGroup
+	for _, p := range n.broker.CaughtUp(ctx, since) {
+		if r, ok := n.groups.get(p); ok {
+			wg.Go(func() { r.admit(ctx, n.broker, p) })
+		}
 	}
 	wg.Wait()
-	return lacking
-}
-
-// compare asks a leader for its positions. This node's replicas are current
-// once they have reached them.
-func (n *Node) compare(ctx context.Context, leader string, partitions []uint16) {
-	theirs, ok := n.reportOf(ctx, leader)
-	if !ok {
-		return
-	}
-	for _, p := range partitions {
-		r, ok := n.groups.get(p)
-		g, led := leaderReport([]report{theirs}, datadir.GroupOf(p))
-		if ok && led {
-			r.goal.Store(g.Position + 1)
-			if n.broker.Position(p) >= g.Position {
-				r.admit(ctx, n.broker, p)
-			}
-		}
-	}
+	return len(since) > 0
 }
 
 // admit lets a replica that has caught up serve subscribers, after retention has removed what the replay brought back.

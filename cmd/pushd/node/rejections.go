@@ -8,9 +8,6 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// methodRejections returns the asked node's recent rejections; JSON. Nodes without it count as missing.
-const methodRejections uint8 = 236
-
 // rejections gathers the recent rejections of all nodes.
 func (n *Node) rejections(ctx context.Context) (list protocol.RejectionList, err error) {
 	answers := map[string][]protocol.Rejection{n.cfg.NodeName: n.edge.Rejections(n.cfg.NodeName)}

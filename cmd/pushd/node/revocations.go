@@ -113,11 +113,10 @@ func (r revocations) List(ctx context.Context, after protocol.Revocation, limit 
 	return list, err
 }
 
-// newest returns the leader's revocations, or this node's if it has caught up and the leader does not respond.
+// newest returns the leader's revocations.
 func (r revocations) newest(ctx context.Context) (*catalog.Revocations, error) {
-	r.n.newestCatalog(ctx)
-	if !r.n.catalog.CaughtUp() && !r.n.confirmCatalog(ctx) {
-		return nil, protocol.NoLeader.Errorf("this node has not reached the catalog's leader since it started, so it may lack revocations; retry, or ask another node")
+	if err := r.n.requireCurrentCatalog(ctx, "revocations"); err != nil {
+		return nil, err
 	}
 	return r.n.catalog.Current().Revocations, nil
 }

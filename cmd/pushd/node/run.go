@@ -55,8 +55,31 @@ func Run(ctx context.Context, cfg Config, ready func(*Node)) error {
 		cancel()
 	}
 	n.notifySystemd("STOPPING=1")
-	n.Stop(drain)
+	n.stopOrAbandon(drain)
+	if failure := n.health.failure.Load(); err == nil && failure != nil && errors.Is(*failure, ErrDisk) {
+		return *failure // during the drain, or together with a signal
+	}
 	return err
+}
+
+// stopOrAbandon is Stop, but gives up soon after ctx has ended. A goroutine may be stuck on a failed disk for ever, and
+// the process has to exit so that its supervisor restarts it. That is safe: it is what a crash does.
+func (n *Node) stopOrAbandon(ctx context.Context) {
+	stopped := make(chan struct{})
+	go func() {
+		n.Stop(ctx)
+		close(stopped)
+	}()
+	select {
+	case <-stopped:
+		return
+	case <-ctx.Done():
+	}
+	select {
+	case <-stopped:
+	case <-time.After(stopGrace):
+		n.log.Warn("exiting although parts of the node have not stopped", "waited", stopGrace.String())
+	}
 }
 
 // waitReady waits until the node is ready.

@@ -40,6 +40,12 @@ func subscriptionOf(r Reader) *broker.Subscription {
 	return s
 }
 
+// isRecent is [broker.Subscription.Recent], which also keeps the node recent while a poll waits.
+func isRecent(r Reader) bool {
+	s := subscriptionOf(r)
+	return s == nil || s.Recent()
+}
+
 // hasEphemeral reports whether ephemeral events wait in a reader.
 func hasEphemeral(r Reader) bool {
 	s := subscriptionOf(r)

@@ -45,6 +45,10 @@ func (s *Subscription) Open(read Read, from Start, owner loop.Owner, done func(*
 		o.limit, o.paged = p.Limit(), true
 	}
 	r.Settle(f.noWait) // first, because Cached needs a position
+	if o.paged && !isRecent(r) {
+		o.attempted(nil)
+		return
+	}
 	if r.Cached() {
 		avoidDisk(r, true)
 		err := o.pull(f.noWait, o.limit)

@@ -125,6 +125,7 @@ func (o *ownReader) page(p Pager) {
 // since the next poll cannot get them.
 func lastPage(r Reader, b broker.Batch, limit int, before string) broker.Batch {
 	page := cutBatch(b, limit, before)
+	page.UpToDate = page.UpToDate && (page.Ended || isRecent(r))
 	if s := subscriptionOf(r); s != nil {
 		s.CountMissedLive(len(ephemeral(nil, b.Items[len(page.Items):])))
 	}

@@ -1,0 +1,195 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"testing"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// outsider is an HTTP client on a host that no fault touches.
+func (s *sim) outsider() *http.Client {
+	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return s.net.Dial(ctx, "10.0.1.1", addr)
+	}}}
+}
+
+func (s *sim) getAt(i int, path string) (status int, body []byte) {
+	s.Helper()
+	resp, err := s.outsider().Get(s.node(i).ClientURL() + path)
+	if err != nil {
+		s.Fatal(err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if body, err = io.ReadAll(resp.Body); err != nil {
+		s.Fatal(err)
+	}
+	return resp.StatusCode, body
+}
+
+func (s *sim) pageAt(i int, query string) (page wire.Page) {
+	s.Helper()
+	status, body := s.getAt(i, "/v1/topics/"+simTopic+"/events?"+query)
+	if err := json.Unmarshal(body, &page); err != nil || status != http.StatusOK {
+		s.Fatalf("?%s: got %d %s", query, status, body)
+	}
+	return page
+}
+
+// isolated returns a cluster with an edge in which one node was just cut off, and has missed the topic's second event.
+// cursor follows the first event.
+func (s *sim) isolated(role string) (node int, cursor string) {
+	s.edges = true
+	s.found()
+	s.start(simFounders)
+	s.within(time.Minute, "the cluster whole", s.whole)
+	s.fillTopic(simTopic, 1)
+	node = map[string]int{"leader": s.leader(), "follower": (s.leader() + 1) % simFounders, "edge": simFounders}[role]
+	page := s.pageAt(node, "after=earliest")
+	if !page.UpToDate || len(page.Events) != 1 {
+		s.Fatalf("before the cut: got %+v, want one event, up to date", page)
+	}
+	s.net.Cut([]string{host(node)}, s.others(node))
+	if err := s.publishAt((node+1)%simFounders, simTopic, "second"); err != nil {
+		s.Fatal(err)
+	}
+	return node, page.Cursor
+}
+
+func forEachRole(t *testing.T, test func(t *testing.T, s *sim, node int, cursor string), roles ...string) {
+	for _, role := range roles {
+		t.Run(role, func(t *testing.T) {
+			inSim(t, func(t *testing.T, s *sim) {
+				node, cursor := s.isolated(role)
+				test(t, s, node, url.QueryEscape(cursor))
+			})
+		})
+	}
+}
+
+func TestANodeThatIsCutOffIsNeverUpToDate(t *testing.T) {
+	forEachRole(t, func(t *testing.T, s *sim, node int, cursor string) {
+		acked := time.Now()
+		for time.Since(acked) < 5*time.Second {
+			queries := []string{"after=-1", "after=earliest", "after=-1&wait=1s"}
+			if node != simFounders {
+				queries = append(queries, "before=latest")
+			}
+			if time.Since(acked) > time.Second {
+				queries = append(queries, "after="+cursor, "after="+cursor+"&wait=1s")
+			}
+			for _, query := range queries {
+				if page := s.pageAt(node, query); page.UpToDate {
+					t.Fatalf("?%s, %v after the second event: got %d events and up_to_date", query, time.Since(acked), len(page.Events))
+				}
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		s.Heal()
+		s.within(time.Minute, "the second event, up to date", func() bool {
+			page := s.pageAt(node, "after="+cursor)
+			return page.UpToDate && len(page.Events) == 1
+		})
+	}, "leader", "follower", "edge")
+}
+
+func TestALongPollThatWasCutOffWhileItWaitedIsNotUpToDate(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.found()
+		follower := (s.leader() + 1) % simFounders
+		if page := s.pageAt(follower, "after=latest&wait=55s"); !page.UpToDate {
+			t.Error("a long poll on a healthy follower timed out without up_to_date")
+		}
+		time.AfterFunc(5*time.Second, func() { s.net.Cut([]string{host(follower)}, s.others(follower)) })
+		if page := s.pageAt(follower, "after=latest&wait=10s"); page.UpToDate {
+			t.Error("got up_to_date 5 s after the cut")
+		}
+	})
+}
+
+func TestPollsWithACursorDoNotWaitForTheLeader(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.found()
+		leader := s.leader()
+		follower := (leader + 1) % simFounders
+		s.net.Degrade(host(leader), 0, 20*time.Millisecond)
+		query := "after=" + url.QueryEscape(s.pageAt(follower, "after=latest").Cursor)
+		for range 20 {
+			time.Sleep(1700 * time.Millisecond)
+			began := time.Now()
+			if page := s.pageAt(follower, query); !page.UpToDate || time.Since(began) >= 20*time.Millisecond {
+				t.Fatalf("got up_to_date %v after %v, want true without a round trip", page.UpToDate, time.Since(began))
+			}
+		}
+	})
+}
+
+func TestASubscriberWithoutHistoryGetsNoOlderEventFromANodeThatIsBehind(t *testing.T) {
+	forEachRole(t, func(t *testing.T, s *sim, node int, _ string) {
+		time.Sleep(10 * time.Millisecond)
+		selectors, _ := protocol.ParseSelectors([]string{simTopic})
+		sub, err := s.node(node).broker.Subscribe(selectors, wire.Start{Kind: wire.StartLatest}, broker.SubscribeOptions{OnlyNew: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sub.Close()
+		sub.Settle(t.Context())
+		time.Sleep(3 * time.Second)
+		if err := s.publishAt((node+1)%simFounders, simTopic, "third"); err != nil {
+			t.Fatal(err)
+		}
+		s.Heal()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if b, err := sub.Next(ctx, 1); err != nil || b.Items[0].Event.ID != "third" {
+			t.Errorf("got %+v, %v, want the event that followed the subscription", b.Items, err)
+		}
+	}, "leader", "follower", "edge")
+}
+
+func TestANodeThatIsCutOffListsOnlyWhenAskedForItsStaleState(t *testing.T) {
+	forEachRole(t, func(t *testing.T, s *sim, node int, _ string) {
+		for _, path := range []string{"/v1/topics", "/v1/topics/" + simTopic, "/v1/policies", "/v1/revocations", "/v1/webhooks", "/v1/cluster/webhooks"} {
+			if status, body := s.getAt(node, path); status != http.StatusServiceUnavailable || !bytes.Contains(body, []byte("stale=1")) {
+				t.Errorf("%s: got %d %s, want 503 that names stale=1", path, status, body)
+			}
+			if status, body := s.getAt(node, path+"?stale=1"); status != http.StatusOK {
+				t.Errorf("%s?stale=1: got %d %s, want 200", path, status, body)
+			}
+		}
+	}, "leader", "follower")
+}
+
+// Older releases cannot read such an entry, although it stores nothing.
+func TestADuplicateWithASenderEndsRollback(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.found()
+		time.Sleep(5 * time.Second)
+		for _, sender := range []string{"", "ann"} {
+			if got := s.node(0).dir.Current().Format; got >= datadir.FormatApplications {
+				t.Fatalf("got format %d before any event had a sender", got)
+			}
+			event := protocol.Event{Topic: simTopic, ID: "same", Sender: sender, Data: []byte("x")}
+			if r := s.node(0).broker.PublishBatch(t.Context(), []protocol.Publish{{Event: event}})[0]; r.Err != nil || r.Duplicate != (sender != "") {
+				t.Fatalf("got %+v", r)
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+		for _, i := range s.up() {
+			dir := s.node(i).dir
+			if s.Stop(i); dir.Current().Format < datadir.FormatApplications {
+				t.Errorf("%s has format %d, which an older release would open", s.name(i), dir.Current().Format)
+			}
+		}
+	})
+}
