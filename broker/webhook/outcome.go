@@ -61,8 +61,8 @@ func (d *Dispatcher) noteAnswer(j job, record *broker.Record, r *result) (given 
 	count := protocol.WebhookStats{Attempts: 1}
 	if r.verdict == delivered {
 		count.Delivered = 1
-		if e.gaps[record.Topic] == r.gap {
-			delete(e.gaps, record.Topic)
+		if e.gaps[r.gap.Topic] == r.gap {
+			delete(e.gaps, r.gap.Topic)
 		}
 		if e.noteSuccess(r.at) {
 			d.notify(e, stateRecovered, r.at, nil)

@@ -242,6 +242,7 @@ func (d *Dispatcher) load(l *leadership) {
 	}
 	l.rematch()
 	d.pump()
+	d.spawn(func() { d.recreateConsumers(l) })
 }
 
 // finishReplay removes a replay that has come to its end. d.mu is held.
