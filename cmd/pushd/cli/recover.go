@@ -80,7 +80,8 @@ func recoverCommand() *cli.Command {
 		Name: "recover", Usage: "let a stopped node continue after the permanent loss of a quorum",
 		Description: `Use this when the catalog or a partition has no leader because a majority of its replicas
 is permanently lost. If a lost node can still start with its data, start it instead:
-recovery abandons those nodes and the events that only they had.
+recovery abandons those nodes and the events that only they had. Recent revocations,
+policy changes, topic deletions and ends, and webhook changes can be lost too: repeat them.
 
 Stop all survivors, back up their data directories, and run it on each. With several survivors,
 save each one's state with pushctl cluster raft inspect --data-dir DIR -o json > NAME.json,
@@ -201,6 +202,8 @@ func explainPlan(talk io.Writer, plan *recovery.Plan, done bool) {
 	line("An acknowledged event is on two of three replicas, so events that were acknowledged while the survivor")
 	line("was lagging, disconnected or down are missing: everything after the newest event above. Their number is unknown.")
 	line("Unacknowledged events may be present. Subscribers receive a gap at the point of recovery.")
+	line("Recent revocations, policy changes, topic deletions and ends, and webhook changes can be missing too: revoked")
+	line("tokens work again and deleted topics return. Repeat those changes before clients reconnect.")
 	if len(plan.Lost) > 0 {
 		line("All events of %d partitions are gone: %v", len(plan.Lost), plan.Lost)
 	}
