@@ -36,7 +36,7 @@ func TestTheSurfaceOnlyGrows(t *testing.T) {
 
 func TestTheSurfaceKeepsItsMetrics(t *testing.T) {
 	t.Parallel()
-	p := startNode(t, "n1", openFlags...)
+	p := startNode(t, "n1", append([]string{"--pusher-app", "1:surface-key:7f3a9c41d2e8b6057f3a9c41d2e8b605"}, openFlags...)...)
 	r := newReceiver(t, nil)
 	hook := p.register(r, `"topics":["a"]`)
 	p.eventSource("/v1/topics/a/events?presence=1&member=m")
