@@ -18,6 +18,7 @@ type SplitResult struct {
 	Moves     int         `json:"moves,omitempty"` // replicas that move to another node
 	MoveBytes int64       `json:"move_bytes,omitempty"`
 	Nodes     []SplitNode `json:"nodes,omitempty"`
+	Warning   string      `json:"warning,omitempty"` // the cost of many more partitions than the storage nodes have CPU cores
 }
 
 // SplitNode is a storage node's expected share after a split.

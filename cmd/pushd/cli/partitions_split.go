@@ -41,6 +41,9 @@ func splitPartitions(c *cli.Context, cl *client.Client, p *printer) error {
 	if err != nil {
 		return err
 	}
+	if result.Warning != "" {
+		_, _ = fmt.Fprintln(c.App.ErrWriter, "pushctl: warning: "+result.Warning)
+	}
 	if result.DryRun || c.Bool("no-wait") {
 		return showSplitPlan(p, result)
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
+const partitionsPerCore = 2 // of all storage nodes, above which a split gets a warning
+
 // degraded says why the cluster is not healthy enough to split, or returns "". A replica that is moving is no reason.
 func (l layout) degraded(replicas int) string {
 	for _, n := range l.nodes {
@@ -48,9 +50,27 @@ func (l layout) divided(count int) (parts []placement.PartitionView, bytes []int
 	return parts, bytes
 }
 
+// costWarning states the cost of many more partitions than cores, or returns "". Nodes that do not report their cores
+// count as the average of the others.
+func (l layout) costWarning(partitions int) string {
+	cores, reported := 0, 0
+	for _, n := range l.nodes {
+		if have := l.report(n.ID).Cores; have > 0 {
+			cores, reported = cores+have, reported+1
+		}
+	}
+	if cores = cores * len(l.nodes) / max(reported, 1); cores == 0 || partitions <= partitionsPerCore*cores {
+		return ""
+	}
+	return fmt.Sprintf("%d partitions are too many for the %d CPU cores of the storage nodes, and a split cannot be undone. "+
+		"Each partition has its own heartbeats and batches: from 3 to 48 partitions, idle CPU and CPU per batched event rise about sixfold. "+
+		"Stay at %d partitions or fewer, or add nodes first", partitions, cores, partitionsPerCore*cores)
+}
+
 // plan adds the expected moves and shares to result. It returns an error if a node lacks the disk space for a second
 // copy of its events, which rewriting shared segments can take, and for the replicas that move to it.
 func (l layout) plan(result *protocol.SplitResult) error {
+	result.Warning = l.costWarning(result.Partitions)
 	parts, bytes := l.divided(result.Partitions)
 	incoming := map[string]int64{}
 	for _, m := range placement.Moves(l.nodes, parts, l.unfit) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ type report struct {
 
 	Free    int64 `json:"free,omitempty"`     // bytes on its disk
 	MinFree int64 `json:"min_free,omitempty"` // below which it has no room; 0 if unknown
+	Cores   int   `json:"cores,omitempty"`    // that it may use; 0 if unknown
 
 	Settings []string `json:"settings,omitempty"` // see Config.Warnings
 
@@ -61,6 +63,7 @@ func (n *Node) report() report {
 	r.LogsPolicies = broker.RetentionOf(n.broker).Logged()
 	disk := n.store.Stats()
 	r.Free, r.MinFree = disk.Free, disk.MinFree
+	r.Cores = runtime.GOMAXPROCS(0)
 	r.Groups = append(r.Groups, describe(n.catalogGroup, n.dir.NodeID, n.catalogGroup.Applied(), true))
 	for p, g := range n.groups.all() {
 		group := describe(g.Group, n.dir.NodeID, n.broker.Position(p), g.current.Load())
