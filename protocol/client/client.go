@@ -27,6 +27,8 @@ type Options struct {
 	// "" to read public topics. nil means that Token is the only one.
 	GetToken func(ctx context.Context) (string, error)
 	TLS      *tls.Config // for https servers; nil trusts the system's roots
+	// Dial opens connections, as in [net/http.Transport]. nil means TCP with keep-alive probes.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	Timeout        time.Duration // longest wait for an answer before the next server is asked; 0 means 3 s. It grows while no server answers
 	PingInterval   time.Duration // longest silence before a connection is checked; 0 means 15 s
@@ -82,7 +84,10 @@ func New(o Options) (*Client, error) {
 		c.servers = []string{defaultServer}
 	}
 	dialer := &net.Dialer{Timeout: dialTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: keepIdle, Interval: keepEvery, Count: keepCount}}
-	c.connectBy(dialer.DialContext)
+	if o.Dial == nil {
+		o.Dial = dialer.DialContext
+	}
+	c.connectBy(o.Dial)
 	c.useProxy(http.ProxyFromEnvironment)
 	return c, nil
 }
