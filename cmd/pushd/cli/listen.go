@@ -55,13 +55,17 @@ func runListen(c *cli.Context, cl *client.Client, p *printer) error {
 	if status := c.Int("status"); status < 200 || status > 999 {
 		return &usage{fmt.Sprintf("--status: %d is not an HTTP status from 200 to 999", status), helpFor(c)}
 	}
+	secret, err := webhookSecret(c)
+	if err != nil {
+		return err
+	}
 	socket, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", c.Int("port")))
 	if err != nil {
 		return fmt.Errorf("--port: %w", err)
 	}
 	ctx, cancel := context.WithCancel(c.Context)
 	defer cancel()
-	l := &listener{p: p, status: c.Int("status"), done: cancel, left: c.Int("count"), secret: input.Trim(c.String("secret"))}
+	l := &listener{p: p, status: c.Int("status"), done: cancel, left: c.Int("count"), secret: secret}
 	server := &http.Server{Handler: l, ReadHeaderTimeout: listenTimer, ReadTimeout: listenTimer}
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(socket) }()
@@ -89,7 +93,7 @@ func (l *listener) register(c *cli.Context, cl *client.Client, url string) (forg
 	l.mu.Lock() // what comes before the answer waits for the secret in it
 	defer l.mu.Unlock()
 	w, err := cl.Admin().AddWebhook(c.Context, protocol.WebhookSpec{
-		URL: url, Topics: input.List(c.Args().Slice()...), After: c.String("after"), Secret: c.String("secret"), Description: "pushctl webhooks listen",
+		URL: url, Topics: input.List(c.Args().Slice()...), After: c.String("after"), Secret: l.secret, Description: "pushctl webhooks listen",
 	})
 	if err != nil {
 		return func(context.Context) {}, err

@@ -61,10 +61,7 @@ func webhooksCommand() *cli.Command {
 			}),
 			webhookCommand("rotate-secret", "replace the secret; the old one stays valid for 24 hours", []cli.Flag{
 				&cli.StringFlag{Name: "secret", Usage: "use `SECRET` (default: generated)"},
-			}, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
-				w, err := cl.Admin().RotateWebhookSecret(c.Context, id, c.String("secret"))
-				return printWebhook(p, w, err)
-			}),
+			}, rotateWebhookSecret),
 			listenCommand(),
 		},
 	}
@@ -148,6 +145,15 @@ func webhookPatch(c *cli.Context) (p protocol.WebhookPatch, err error) {
 	return p, nil
 }
 
+// webhookSecret reads --secret; it is "" without the flag.
+func webhookSecret(c *cli.Context) (string, error) {
+	secret, err := input.ParseSecret(c.String("secret"))
+	if err != nil {
+		return "", &usage{"--secret: " + err.Error(), helpFor(c)}
+	}
+	return secret.Reveal(), nil
+}
+
 func addWebhook(c *cli.Context, cl *client.Client, p *printer) error {
 	if c.Args().Len() < 2 {
 		return &usage{"name the URL and at least one topic or pattern, such as https://example.com/hook 'orders.**'", helpFor(c)}
@@ -156,9 +162,22 @@ func addWebhook(c *cli.Context, cl *client.Client, p *printer) error {
 	if err != nil {
 		return err
 	}
-	spec := protocol.WebhookSpec{URL: c.Args().First(), Topics: input.List(c.Args().Tail()...), After: c.String("after"), Secret: c.String("secret")}
+	secret, err := webhookSecret(c)
+	if err != nil {
+		return err
+	}
+	spec := protocol.WebhookSpec{URL: c.Args().First(), Topics: input.List(c.Args().Tail()...), After: c.String("after"), Secret: secret}
 	patch.Apply(&spec)
 	w, err := cl.Admin().AddWebhook(c.Context, spec)
+	return printWebhook(p, w, err)
+}
+
+func rotateWebhookSecret(c *cli.Context, cl *client.Client, p *printer, id string) error {
+	secret, err := webhookSecret(c)
+	if err != nil {
+		return err
+	}
+	w, err := cl.Admin().RotateWebhookSecret(c.Context, id, secret)
 	return printWebhook(p, w, err)
 }
 
