@@ -30,6 +30,10 @@
 // Events that expired before they were read are reported, by a [GapError] or to
 // OnGap.
 //
+// # Backends
+//
+// [CreateToken] signs a token for a user, and [VerifyWebhook] checks a webhook's request.
+//
 // # Errors
 //
 // What a server refuses is a *[protocol.Error] with a stable code; see

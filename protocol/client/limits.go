@@ -9,6 +9,8 @@ import (
 const (
 	webhookTolerance = 5 * time.Minute // a signature's age, and its clock's error
 
+	defaultTokenLifetime = time.Hour // of CreateToken
+
 	defaultServer    = "http://127.0.0.1:7340"
 	defaultTimeout   = 3 * time.Second  // Options.Timeout
 	defaultPing      = 15 * time.Second // Options.PingInterval; servers send a heartbeat on SSE each 15 s
