@@ -19,15 +19,20 @@ func TestTheDescriptionHasAllRoutes(t *testing.T) {
 		t.Fatal(err)
 	}
 	var api struct {
-		Paths map[string]map[string]json.RawMessage
+		Paths map[string]map[string]struct {
+			Alias string `json:"x-alias"`
+		}
 	}
 	if err := json.Unmarshal(text, &api); err != nil {
 		t.Fatal(err)
 	}
 	described := map[string]bool{}
 	for path, methods := range api.Paths {
-		for method := range methods {
+		for method, operation := range methods {
 			described[strings.ToUpper(method)+" "+path] = true
+			if operation.Alias != "" {
+				described[strings.ToUpper(method)+" "+operation.Alias] = true
+			}
 		}
 	}
 	for _, r := range newServer(Options{Routes: pusher.New(pusher.Options{}).Routes}, nil).routes {

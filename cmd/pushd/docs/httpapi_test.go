@@ -110,7 +110,7 @@ func (op apiOperation) write(b *strings.Builder) {
 		fmt.Fprintf(b, "- Request: %s\n", op.RequestBody.text())
 	}
 	for _, status := range slices.Sorted(maps.Keys(op.Responses)) {
-		if status != "default" {
+		if status != "default" && status != "4XX" {
 			fmt.Fprintf(b, "- %s: %s\n", status, op.Responses[status].text())
 		}
 	}
