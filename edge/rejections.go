@@ -51,7 +51,8 @@ func (t *readRoute) record(r *httpconn.Request, err error) {
 	}
 	switch format, _ := query.PickFormat(r.Header.Values("Accept")); {
 	case r.Method == http.MethodPost:
-		a.Operation = protocol.OperationPublish
+		who, _ := s.knownClient(r.Request) // the shortcut does not keep it
+		a.Operation, a.Sub = protocol.OperationPublish, subjectOf(who)
 	case query.WantsUpgrade(r.Request) || r.Header.Get("Sec-WebSocket-Key") != "":
 		a.Transport = protocol.TransportWebSocket
 		if identified := r.Principal != nil || s.options.Auth == nil; a.Topic == "" || !identified {

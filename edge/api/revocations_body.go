@@ -13,6 +13,7 @@ import (
 
 const (
 	maxRevocationBody = 2 << 20
+	maxRevocationItem = 32 << 10
 	maxRevocationID   = 1024            // bytes of a sub or jti
 	maxCutOffAhead    = 6 * time.Second // the clock skew that tokens may have, rounded up
 	revocationExample = `{"sub":"ann"} or {"jti":"8f3a","until":"2030-01-02T15:04:05Z"}`
@@ -53,6 +54,9 @@ func parseRevocation(text []byte, now time.Time, batch bool) (r protocol.Revocat
 		JTI    idText          `json:"jti"`
 		Before json.RawMessage `json:"before"`
 		Until  json.RawMessage `json:"until"`
+	}
+	if len(text) > maxRevocationItem {
+		return r, protocol.BadRequest.Errorf("a revocation has %d bytes; the limit is %d, and %d for its sub or jti", len(text), maxRevocationItem, maxRevocationID)
 	}
 	if err := decodeStrict(text, &v, "a revocation", revocationExample); err != nil {
 		return r, err

@@ -1,0 +1,91 @@
+package auth
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+)
+
+// subscribable lists the topics among a, b and c to which a principal may subscribe.
+func subscribable(p *Principal) (topics string) {
+	for _, topic := range strings.Split("abc", "") {
+		if p.may(Subscribe, topic) {
+			topics += topic
+		}
+	}
+	return topics
+}
+
+func TestAStringThatIsARoleIsNotSplit(t *testing.T) {
+	for claim, want := range map[string][2]string{ // by default, and with RoleNoSplit
+		`"Billing Admin"`:     {"b", "b"},
+		`["Billing Admin"]`:   {"b", "b"},
+		`"Admin"`:             {"a", "a"},
+		`"Sales Admin"`:       {"a", ""},
+		`{"Admin":false}`:     {"", ""},
+		`[7,{},null,"Admin"]`: {"a", "a"},
+		`true`:                {"", ""},
+	} {
+		for i, noSplit := range []bool{false, true} {
+			a := openTestAuth(t, Options{RoleClaim: "role", RoleCap: "Admin/a=sub Billing%20Admin/b=sub", RoleNoSplit: noSplit}, testSecret, "")
+			p, err := a.known(tokenWith(t, `"role":`+claim))
+			if err != nil {
+				t.Errorf("role %s: %v", claim, err)
+			} else if got := subscribable(p); got != want[i] {
+				t.Errorf("role %s, RoleNoSplit %v: got %q, want %q", claim, noSplit, got, want[i])
+			}
+		}
+	}
+}
+
+func TestATicketHasThePermissionsThatItsTokenHasNow(t *testing.T) {
+	before := Options{CapClaim: "own", RoleCap: "editor/a=sub,hist editor/b=sub other/c=sub"}
+	issuer, text := openTestAuth(t, before, testSecret, ""), tokenWith(t, `"scope":"openid editor","own":["a=sub"]`)
+	p, _ := issuer.known(text)
+	ticket := TicketFor(p, text, time.Now())
+	if want := `"cap":{"a":["hist","sub"],"b":["sub"]}`; !strings.Contains(string(ticket.claims), want) {
+		t.Errorf("got %s, want %s for older releases", ticket.claims, want)
+	}
+	for _, after := range []Options{
+		before, {CapClaim: "own"}, {CapClaim: "own", RoleCap: "editor/c=sub"}, {RoleCap: "editor/b=sub"},
+		{CapClaim: "own", RoleCap: before.RoleCap, RoleClaim: "groups"},
+	} {
+		a := openTestAuth(t, after, testSecret, "")
+		want, _ := a.known(text)
+		got, err := a.TicketHolder(t.Context(), &ticket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if subscribable(got) != subscribable(want) || got.may(History, "a") != want.may(History, "a") {
+			t.Errorf("cap claim %q, roles %q in %q: got %v, want %v", after.CapClaim, after.RoleCap, after.RoleClaim, got.grants, want.grants)
+		}
+	}
+}
+
+func TestOnlyAccessTokensOfDistinctUsersAreValid(t *testing.T) {
+	a := openTestAuth(t, Options{}, testSecret, "")
+	for _, c := range []struct{ typ, claims, refusal string }{
+		{"logout+jwt", `"sub":"ann"`, "access token"},
+		{"application/SecEvent+JWT", `"sub":"ann"`, "access token"},
+		{"JWT", `"events":{"http:\/\/schemas.openid.net\/event\/backchannel-logout":{}}`, "access token"},
+		{"at+jwt", `"events":{"summit":"speaker"}`, ""},
+		{"JWT", `"events":["summit"]`, ""},
+		{"JWT", `"sub":"\ud800"`, "Unicode"},
+		{"JWT", `"sub":"\ufffd\udc00"`, "Unicode"},
+		{"JWT", "\"sub\":\"a\xff\"", "Unicode"},
+		{"JWT", "\"sub\":\"\ufffd" + `\uFFFD\\ufffd\ud83d\ude00"`, ""},
+		{"JWT", `"sub":42`, "must be a string"},
+	} {
+		encode := base64.RawURLEncoding.EncodeToString
+		text := encode([]byte(`{"alg":"HS256","typ":"`+c.typ+`"}`)) + "." + encode(fmt.Appendf(nil, `{"exp":%d,%s}`, in(60), c.claims))
+		signature, _ := jwt.SigningMethodHS256.Sign(text, []byte(testSecret))
+		_, err := a.known(text + "." + encode(signature))
+		if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("typ %s, %s: got %v, want %q", c.typ, c.claims, err, c.refusal)
+		}
+	}
+}
