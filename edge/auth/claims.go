@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -112,7 +113,7 @@ func (s *subjectClaim) UnmarshalJSON(text []byte) error {
 	}
 	var rest string
 	_ = json.Unmarshal(replacementCharacter.ReplaceAllLiteral(text, []byte(`\u0020`)), &rest) // still a JSON string
-	if strings.Contains(rest, "\ufffd") {
+	if !utf8.Valid(text) || strings.Contains(rest, "\ufffd") {
 		return &nameError{"it is not valid Unicode"}
 	}
 	return nil
