@@ -194,3 +194,9 @@ func TestNoRouteBuildsAnOversizedBodyInMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestAMistakenPusherPathGetsPushersPaths(t *testing.T) {
+	if got := newSite(t).do(http.MethodPost, "/users/1/terminate_connections", "").want(404).Body; !strings.Contains(got, "/apps/ID") {
+		t.Errorf("got %s, want Pusher's paths", got)
+	}
+}

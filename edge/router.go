@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"net/url"
 	"runtime/debug"
+	"strings"
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/auth"
@@ -112,7 +114,7 @@ func (s *Server) dispatch(w *tracker, r *http.Request) error {
 		return err
 	}
 	if route == nil {
-		return protocol.NoSuchRoute.Errorf("%s is not a path of the API; events are at /v1/topics/{topic}/events and /v1/events?topic=…, the console is at /console/", protocol.Quote(r.URL.Path))
+		return errNoRoute(r.URL)
 	}
 	h := route.Methods[r.Method]
 	if h == nil {
@@ -120,6 +122,15 @@ func (s *Server) dispatch(w *tracker, r *http.Request) error {
 		return protocol.MethodNotAllowed.Errorf("%s does not support %s; it supports %s", protocol.Quote(r.URL.Path), protocol.Quote(r.Method), route.Allow())
 	}
 	return s.serveAuthorized(w, r, route, h)
+}
+
+// errNoRoute names the paths that the client probably meant.
+func errNoRoute(u *url.URL) error {
+	first, _, _ := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
+	if first == "app" || first == "apps" || u.Query().Has("auth_signature") || strings.HasSuffix(u.Path, "/terminate_connections") {
+		return protocol.NoSuchRoute.Errorf("%s is not a path of the Pusher API; clients connect to /app/KEY, and requests go to /apps/ID/events, /apps/ID/batch_events, /apps/ID/channels and /apps/ID/users/USER/terminate_connections", protocol.Quote(u.Path))
+	}
+	return protocol.NoSuchRoute.Errorf("%s is not a path of the API; events are at /v1/topics/{topic}/events and /v1/events?topic=…, the console is at /console/", protocol.Quote(u.Path))
 }
 
 // tracker is a ResponseWriter that remembers whether the answer has begun.

@@ -51,7 +51,10 @@ func TestATicketHasThePermissionsThatItsTokenHasNow(t *testing.T) {
 		t.Errorf("got %s, want %s for older releases", ticket.claims, want)
 	}
 	for _, after := range []Options{
-		before, {CapClaim: "own"}, {CapClaim: "own", RoleCap: "editor/c=sub"}, {RoleCap: "editor/b=sub"},
+		before,
+		{CapClaim: "own"},
+		{CapClaim: "own", RoleCap: "editor/c=sub"},
+		{RoleCap: "editor/b=sub"},
 		{CapClaim: "own", RoleCap: before.RoleCap, RoleClaim: "groups"},
 	} {
 		a := openTestAuth(t, after, testSecret, "")
