@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/command"
-	"github.com/pushd/pushd/broker/dedupe"
-	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -22,64 +22,18 @@ import (
 // retention. All later parts would get that time.
 const restoreQuiet = 10 * time.Second
 
-// restoreEvents applies one part of a restore. p.mu is held.
-func (p *Partition) restoreEvents(part command.BackupPart, now int64) []command.Result {
-	results := make([]command.Result, len(part.Events))
-	for i := range part.Events {
-		results[i] = p.restoreEvent(part.Restore, now, &part.Events[i])
-	}
-	return results
-}
-
-func (p *Partition) restoreEvent(restore uint64, now int64, e *protocol.Event) command.Result {
-	if !shardOf(p).Owns(e.Topic) {
-		return command.Result{Err: errMoved(p.id)}
-	}
-	t := p.topics.Find(e.Topic)
-	if t == nil {
-		t = p.createTopic(e.Topic)
-	}
-	switch {
-	case !t.Exists():
-		p.beginEpoch(t)
-		t.EnsurePast().Restore, t.Past.Source = restore, e.Epoch
-		t.First, t.Last = e.Offset, e.Offset-1
-	case t.EnsurePast().Restore != restore:
-		return command.Result{Err: protocol.Conflict.Errorf("topic %s already exists; restore into a cluster without it, or stop its publishers and delete it with its events (pushctl topics rm %s)", e.Topic, e.Topic)}
-	case e.Epoch > t.Past.Source: // the topic was deleted and made again while the backup was saved
-		p.releaseAll(t)
-		t.Past.Epochs = t.EndedEpochs(p.position+1, protocol.GapDeleted)
-		p.noteLoss(t, t.LastPosition)
-		p.beginEpoch(t)
-		t.Past.Source, t.First, t.Last = e.Epoch, e.Offset, e.Offset-1
-	case e.Epoch < t.Past.Source, e.Offset <= t.Last:
-		return command.Result{Offset: e.Offset, Epoch: p.epochOf(t), Position: t.LastPosition, Duplicate: true}
-	case e.Offset > t.Last+1: // retention removed what came before it while the backup was saved
-		p.releaseAll(t)
-		t.First, t.Last, t.Bytes, t.RemovedUpTo, t.RemovedAt = e.Offset, e.Offset-1, 0, t.LastPosition, topics.RemovalBy(p.position+1)
-		p.noteLoss(t, t.RemovedUpTo)
-	}
-	p.time = max(p.time, min(e.Time, now)) // times never go back within a partition, nor ahead of the leader's
-	p.storeNext(t, *e)
-	if e.ID != "" && now-e.Time < int64(dedupe.Window) {
-		p.dedupe.Add(dedupe.SeenID{Key: dedupe.EventKey(t.Name, wire.Identity(e)), Offset: e.Offset, Epoch: t.Epoch, Position: p.position, Time: p.time})
-	}
-	p.wakeTopic(t)
-	return command.Result{Offset: e.Offset, Epoch: p.epochOf(t), Position: p.position, Time: p.time}
-}
-
 // Restore stores events of a backup. Errors are *[protocol.Error] values. What was stored before an error stays.
 func (b *Broker) Restore(ctx context.Context, restore uint64, events []protocol.Event) (result protocol.RestoreResult, err error) {
 	current := b.catalog.Load()
 	if len(current.Partitions) == 0 {
-		return result, errNotJoined()
+		return result, subscriber.NotJoinedError()
 	}
 	for i := range events {
 		if err := checkSizes(&events[i]); err != nil {
 			return result, protocol.CodeOf(err).Errorf("topic %s, offset %d: %v", protocol.Quote(events[i].Topic), events[i].Offset, err)
 		}
 		if wire.IsExtended(&events[i]) {
-			if err := b.options.require(internode.ExtendedEvents, "restoring a sender or an ended topic"); err != nil {
+			if err := b.hub.Require(internode.ExtendedEvents, "restoring a sender or an ended topic"); err != nil {
 				return result, err
 			}
 		}
@@ -108,7 +62,7 @@ func restoreRouted(ctx context.Context, b *Broker, all command.BackupPart, total
 				return nil, unavailable(err, id)
 			}
 			for i, r := range results {
-				if isMoved(r.Err) {
+				if replica.IsMoved(r.Err) {
 					moved, stale = append(moved, events[i]), r.Err
 				}
 			}
@@ -132,7 +86,7 @@ func entryEvents(events []protocol.Event) (n int) {
 func countRestored(total *protocol.RestoreResult, events []protocol.Event, results []command.Result) error {
 	for i, s := range results {
 		switch {
-		case isMoved(s.Err):
+		case replica.IsMoved(s.Err):
 		case s.Err != nil:
 			return s.Err
 		case s.Duplicate:
@@ -166,8 +120,8 @@ func (b *Broker) serveRestore(ctx context.Context, req []byte) ([]byte, error) {
 	if err != nil || c.Kind != command.Restore {
 		return nil, protocol.BadRequest.Errorf("restore: malformed part")
 	}
-	if p := b.replica(id); p != nil {
-		p.restoredAt.Store(b.options.Now().UnixNano())
+	if here := b.opened(id); here != nil {
+		here.restoredAt.Store(b.options.Now().UnixNano())
 	}
 	result, err := b.proposeHere(ctx, id, entry)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -132,7 +133,7 @@ func TestABackupOfATopicThatWasDeletedAndMadeAgainIsNotMixed(t *testing.T) {
 
 func TestARestoreThatTheReplicaRefusesFails(t *testing.T) {
 	f := newFixture(t, 1)
-	f.logs[0].partition.entry = 1000 // Apply answers nil
+	f.logs[0].partition.Apply(1000, command.EncodeForget(1, nil)) // Apply answers nil
 	if got, err := f.Restore(context.Background(), 7, kept("a", 1, 3)); err == nil {
 		t.Errorf("got %+v, want an error", got)
 	}
@@ -158,12 +159,12 @@ func TestHousekeepingDoesNotRetimeARunningRestore(t *testing.T) {
 			if got, err := f.Restore(t.Context(), 7, part); err != nil || got.Restored != 2 || got.Retimed != 0 {
 				t.Errorf("from offset %d: got %+v, %v, want 2 events with their own times", part[0].Offset, got, err)
 			}
-			p := f.Partition(0)
-			s := p.growing()
-			p.mu.Lock()
-			s.End()
-			s.Checksum = 1 // as if it had filled up
-			p.mu.Unlock()
+			p := f.ensureReplica(0)
+			segments := segmentsOf(p)
+			p.Probe().Change(func() {
+				segments[len(segments)-1].End()
+				segments[len(segments)-1].Checksum = 1 // as if it had filled up
+			})
 			time.Sleep(time.Second) // expiry and the segment's checksum are due
 		}
 	})

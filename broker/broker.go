@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,9 +15,11 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/feed"
+	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/broker/leaders"
 	"github.com/pushd/pushd/broker/segment"
-	"github.com/pushd/pushd/internal/internode"
+	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -88,22 +92,20 @@ type Options struct {
 
 // Broker serves the publishers and readers of one node.
 type Broker struct {
-	remoteReads readSlots
-	endChecks   endChecks
+	endChecks endChecks
 
-	options            Options                                 // with defaults filled in
-	damage             struct{ found, repaired atomic.Uint64 } // for Stats
-	filtered, backward atomic.Uint64                           // for Stats
+	options Options // with defaults filled in
 
 	catalog atomic.Pointer[catalog.Catalog]
 	salt    atomic.Pointer[wire.Salt] // what cursors are signed with
 	splitAt atomic.Int64              // when the catalog last gained a partition, in nanoseconds since 1970
-	readers *registry
+	hub     *subscriber.Hub
+	repairs *replica.Repairs
 	feeds   *feed.Set
 	leaders *leaders.Set
 
 	mu         sync.Mutex // guards what follows
-	partitions map[uint16]*Partition
+	partitions map[uint16]*replica.Replica
 	queues     map[uint16]*queue
 	batchers   map[uint16]*batcher // of the partitions whose logs are running on this node
 
@@ -123,7 +125,7 @@ func New(o Options) *Broker {
 	b.spawn(b.retain)
 	b.spawn(b.tidy)
 	if b.options.ScrubRate > 0 {
-		b.spawn(b.scrub)
+		b.spawn(func() { b.repairs.Scrub(b.replicas, b.options.ScrubRate) })
 	}
 	return b
 }
@@ -134,16 +136,27 @@ func newBroker(o Options) *Broker {
 		o.Now = time.Now
 	}
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	o.TailBytes, o.ScrubRate = cmp.Or(o.TailBytes, defaultTailBytes), cmp.Or(o.ScrubRate, defaultScrubRate)
+	o.TailBytes, o.ScrubRate = cmp.Or(o.TailBytes, replica.DefaultTailBytes), cmp.Or(o.ScrubRate, defaultScrubRate)
 	b := &Broker{
-		options: o, partitions: map[uint16]*Partition{}, queues: map[uint16]*queue{},
-		batchers: map[uint16]*batcher{}, readers: newRegistry(),
+		options: o, partitions: map[uint16]*replica.Replica{}, queues: map[uint16]*queue{},
+		batchers: map[uint16]*batcher{},
 	}
 	b.salt.Store(new(wire.Salt))
 	b.catalog.Store(new(catalog.Catalog).ReceivedAt(b.options.Now(), nil))
 	b.running, b.stop = context.WithCancel(context.Background())
 	b.leaders = newLeaders(b)
 	b.feeds = newFeeds(b) // they use b.leaders
+	b.repairs = newRepairs(b)
+	b.hub = subscriber.New(subscriber.Node{
+		Running: b.running, Go: b.spawn, Now: o.Now, Log: o.Log, Has: b.options.has, Catalog: b.catalog.Load, View: o.Catalog, Salt: b.salt.Load,
+		Leaders: b.leaders, Feeds: b.feeds, Repairs: b.repairs, Local: b.local, Leads: func(id uint16) bool { return b.batcherOf(id) != nil },
+		Read: func(ctx context.Context, id uint16, request []byte) (subscriber.Response, error) {
+			return askReplicas(ctx, b, id, MethodRead, request, subscriber.DecodeResponse)
+		},
+		Topic: func(ctx context.Context, name string) (protocol.TopicInfo, error) {
+			return b.Topic(AllowStale(ctx), name)
+		},
+	})
 	return b
 }
 
@@ -157,7 +170,7 @@ func (b *Broker) Close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, p := range b.partitions {
-		p.close()
+		p.Close()
 	}
 }
 
@@ -178,18 +191,20 @@ func (b *Broker) SetCatalog(c *catalog.Catalog) {
 	b.salt.Store(&salt)
 	was := b.catalog.Load()
 	b.catalog.Store(c.ReceivedAt(b.options.Now(), was))
-	followSplits(b, was, c)
+	b.followSplits(was, c)
 }
 
-// Partition returns the state machine of this node's replica, and creates it if there is none.
-func (b *Broker) Partition(id uint16) *Partition {
+// ensureReplica returns this node's replica of a partition, and creates it if there is none.
+func (b *Broker) ensureReplica(id uint16) *replica.Replica {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p := b.partitions[id]
 	if p == nil {
-		p = newPartition(id, partitionDir(b.options.Dir, id), b.options.TailBytes, b.catalog.Load)
-		p.fatal, p.readers, p.now = b.options.Fatal, b.readers, b.options.Now
-		p.policies.guarded, p.policies.upgraded = b.options.Catalog != nil, func() bool { return b.options.has(internode.StateFlags) }
+		o := &b.options
+		p = replica.New(replica.Options{
+			ID: id, Dir: filepath.Join(o.Dir, fmt.Sprintf("p%04d", id)), TailBytes: o.TailBytes, Catalog: b.catalog.Load,
+			Guarded: o.Catalog != nil, Has: o.has, Now: o.Now, Fatal: o.Fatal, Waker: b.hub.NewWaker(),
+		})
 		b.partitions[id] = p
 	}
 	return p
@@ -197,10 +212,10 @@ func (b *Broker) Partition(id uint16) *Partition {
 
 // OpenPartition tells the broker that a replica's log is running.
 func (b *Broker) OpenPartition(id uint16, log Log) {
-	p := b.Partition(id)
+	p := b.ensureReplica(id)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.batchers[id] = &batcher{broker: b, log: log, partition: p}
+	b.batchers[id] = &batcher{broker: b, log: log, partition: p, duties: duties{proposing: make(chan struct{}, 1)}}
 }
 
 // ClosePartition removes this node's replica of a partition, with its files. The readers continue at another node.
@@ -212,8 +227,8 @@ func (b *Broker) ClosePartition(id uint16) {
 	if p == nil {
 		return
 	}
-	p.wakeEveryone()
-	if err := p.remove(); err != nil {
+	b.hub.WakePartition(id)
+	if err := p.Remove(); err != nil {
 		b.options.Log.Error("cannot delete the files of a removed replica", "partition", id, "err", err)
 	}
 	b.mu.Lock()
@@ -224,20 +239,20 @@ func (b *Broker) ClosePartition(id uint16) {
 // Position returns the position of the last event in this node's replica of a partition, 0 if there is none.
 func (b *Broker) Position(id uint16) uint64 {
 	if p := b.replica(id); p != nil {
-		return p.end()
+		return p.End()
 	}
 	return 0
 }
 
 // replica returns the replica on this node, nil if there is none. It may be far behind.
-func (b *Broker) replica(id uint16) *Partition {
+func (b *Broker) replica(id uint16) *replica.Replica {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.partitions[id]
 }
 
 // local returns the replica on this node that readers are served from, nil if there is none or it has not caught up.
-func (b *Broker) local(id uint16) *Partition {
+func (b *Broker) local(id uint16) *replica.Replica {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if here := b.batchers[id]; here != nil && here.log.Current() {
@@ -246,17 +261,22 @@ func (b *Broker) local(id uint16) *Partition {
 	return nil
 }
 
-func (b *Broker) replicas() []*Partition {
+func (b *Broker) replicas() []*replica.Replica {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Collect(maps.Values(b.partitions))
 }
 
-// logOf returns the log of the replica on this node, nil if there is none.
-func (b *Broker) logOf(id uint16) Log {
+// opened returns the partition's batcher if its log is running on this node, else nil.
+func (b *Broker) opened(id uint16) *batcher {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if here := b.batchers[id]; here != nil {
+	return b.batchers[id]
+}
+
+// logOf returns the log of the replica on this node, nil if there is none.
+func (b *Broker) logOf(id uint16) Log {
+	if here := b.opened(id); here != nil {
 		return here.log
 	}
 	return nil
@@ -278,14 +298,14 @@ func (b *Broker) proposeHere(ctx context.Context, id uint16, entry []byte) (any,
 	if here == nil {
 		return nil, ErrNotLeader
 	}
-	if here.partition.lineage.Load().isFrozen() {
+	if _, frozen := here.partition.Freeze(); frozen {
 		return nil, errFrozen
 	}
-	if err := RetentionOf(b).beforeProposal(ctx, here.partition, here.log); err != nil {
+	if err := RetentionOf(b).beforeProposal(ctx, here); err != nil {
 		return nil, err
 	}
 	result, err := here.log.Propose(ctx, entry)
-	if result == errFrozen {
+	if result == replica.ErrFrozen {
 		return nil, errFrozen
 	}
 	return result, err

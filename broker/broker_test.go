@@ -180,8 +180,7 @@ func TestWhatRetentionRemovedIsReportedAsAGap(t *testing.T) {
 	f.want(f.subscribe(cursor, "a"), "gap a 4-7 expired", "8", "9", "10", "11", "12")
 	f.want(f.subscribe("earliest", "a"), "8", "9", "10", "11", "12")
 	f.want(f.subscribe("-9", "a"), "8", "9", "10", "11", "12")
-	s := f.subscribe(cursor, "a")
-	s.options |= failsOnGap
+	s := f.subscribeWith(SubscribeOptions{OnGapError: true}, cursor, "a")
 	if _, err := s.Pull(10); protocol.CodeOf(err) != protocol.EventsGone {
 		t.Errorf("on_gap=error: got %v, want %s", err, protocol.EventsGone)
 	}

@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/pushd/pushd/broker/internal/replica"
 )
 
 func TestAStartThatResolvesLateIsNotCachedIfItIsOnDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1)
-		for range 2 * defaultTailBytes / (512 << 10) {
+		for range 2 * replica.DefaultTailBytes / (512 << 10) {
 			f.publish("a.b", strings.Repeat("x", 512<<10))
 		}
 		for range 20 { // the background scan may finish before Subscribe returns

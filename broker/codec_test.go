@@ -27,29 +27,10 @@ func TestBinaryFormsComeBackAsTheyWere(t *testing.T) {
 	if err != nil || c.Kind != command.Publish || c.Time != 5 || !reflect.DeepEqual(c.Proposals, want) {
 		t.Errorf("command: got %+v, %v", c, err)
 	}
-	q := remoteQuery{
-		partition: 3, selectors: []string{"a", "b.*"}, start: 1, n: 2, position: 3, upTo: 4, limit: 5, required: 8, seen: []uint64{6, 9},
-		limits: startLimits{began: 8, since: 10, last: 9}, arrived: 11, exempt: []uint64{1}, owed: deferral{7, 6, 2, false},
-	}
-	if got, err := decodeRemoteQuery(q.append(nil)); err != nil || !reflect.DeepEqual(got, q) {
-		t.Errorf("question: got %+v, %v, want %+v", got, err, q)
-	}
 	results := []command.Result{{Offset: 1, Epoch: 2, Position: 3, Time: 4}, {Offset: 5, Duplicate: true}, {Err: protocol.OffsetMismatch.Errorf("no").Expecting(3)}}
 	got, err := command.DecodeResults(command.AppendResults(nil, results), 3)
 	if err != nil || got[0] != results[0] || got[1] != results[1] || !reflect.DeepEqual(got[2].Err, results[2].Err) {
 		t.Errorf("results: got %+v, %v", got, err)
-	}
-	f := remoteResult{
-		readResult: readResult{[]*Record{{Event: sampleEvent, Position: 42}}, []partitionGap{{"a", 1, 2, 3, protocol.GapDeleted, 4, 5, 6, 7, true}}, 42, true, deferral{45, 44, 3, true}},
-		position:   5, seen: []uint64{6}, limits: startLimits{began: 8}, deleted: true,
-	}
-	back, err := decodeRemoteResult(f.append(nil))
-	if err != nil || back.upTo != 42 || !back.end || back.position != 5 || len(back.records) != 1 {
-		t.Errorf("answer: got %+v, %v", back, err)
-	}
-	back.records, f.records = nil, nil
-	if !reflect.DeepEqual(back, f) {
-		t.Errorf("answer: got %+v, want %+v", back, f)
 	}
 }
 
@@ -59,9 +40,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(command.EncodeDelete(1, "a"))
 	f.Add(EncodeLostQuorum(1))
 	f.Add(command.EncodeConsumers(1, []consumer.Change{{Kind: consumer.Put, ID: "c", Epoch: 1, State: consumer.AppendState(nil, &consumer.State{Floor: 7})}}))
-	f.Add((&remoteQuery{selectors: []string{"a"}}).append(nil))
 	f.Add(command.AppendResults(nil, []command.Result{{Offset: 1}}))
-	f.Add((&remoteResult{}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = command.Decode(b, nil)
 		read, skipped := wire.NewBinaryReader(b), wire.NewBinaryReader(b)
@@ -70,10 +49,7 @@ func FuzzDecode(f *testing.F) {
 		if (read.Err() == nil) != (skipped.Err() == nil) || len(read.Rest()) != len(skipped.Rest()) {
 			t.Errorf("proposal %x is read and skipped differently: %v and %v", b, read.Err(), skipped.Err())
 		}
-		_, _ = decodeRemoteQuery(b)
 		_, _ = command.DecodeResults(b, 1)
-		_, _ = decodeRemoteResult(b)
-		_, _ = newPartition(0, "", 0, nil).decodeState(b)
 	})
 }
 

@@ -1,10 +1,11 @@
 package broker
 
 import (
+	"time"
+	"unsafe"
+
 	"github.com/pushd/pushd/broker/consumer"
-	"github.com/pushd/pushd/broker/matching"
-	"github.com/pushd/pushd/broker/segment"
-	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -14,20 +15,17 @@ type Place struct {
 	Topic    string
 }
 
-// matchFunc makes a [topicFilter] of a function. The filter knows neither names nor offsets.
-type matchFunc func(topic string) bool
+func placesOf(list []replica.Place) []Place {
+	return unsafe.Slice((*Place)(unsafe.SliceData(list)), len(list))
+}
 
-func (f matchFunc) Covers(topic string) bool { return f(topic) }
-func (f matchFunc) lastSeen(string) uint64   { return 0 }
-func (f matchFunc) names() []string          { return nil }
+// Consumers lists the partition's consumers by id.
+func (p *Partition) Consumers() []consumer.Consumer { return p.replica().Consumers() }
 
-// seenOffset is the [topicFilter] of one topic: the offset of the last event that the reader got, 0 if that is not
-// known.
-type seenOffset uint64
-
-func (seenOffset) Covers(string) bool       { return true }
-func (o seenOffset) lastSeen(string) uint64 { return uint64(o) }
-func (seenOffset) names() []string          { return nil }
+// Consumer returns one of the partition's consumers.
+func (p *Partition) Consumer(id string) (c consumer.Consumer, ok bool) {
+	return p.replica().Consumer(id)
+}
 
 // Places lists at most limit retained events after a position whose topics match, and the gaps between them. It reads
 // only the index. It stops at upTo, or earlier so that Apply need not wait long. reached is the position where it
@@ -36,147 +34,59 @@ func (p *Partition) Places(after, upTo uint64, limit int, match func(topic strin
 	return PlacesOf(p, nil, after, upTo, limit, match)
 }
 
+// PlacesOf is [Partition.Places] for a match function that accepts only topics of the given selectors, which lets it
+// skip the events of other topics. Nil selectors stand for any topic.
+func PlacesOf(p *Partition, selectors []protocol.Selector, after, upTo uint64, limit int, match func(topic string) bool) (list []Place, gaps []protocol.Gap, reached uint64) {
+	found, gaps, reached := p.replica().Places(selectors, after, upTo, limit, match)
+	return placesOf(found), gaps, reached
+}
+
 // Missed lists the gaps of a topic after one position, up to another.
 func (p *Partition) Missed(topic string, after, upTo uint64) []protocol.Gap {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return asGaps(p.gaps(&readQuery{after: after, topic: topic, topics: seenOffset(0)}, upTo))
+	return p.replica().Missed(topic, after, upTo)
 }
 
 // NextOf returns the position of a topic's next retained event after one position, up to another, and the gaps before
 // it. The position is 0 if there is no such event. seen is the offset of the topic's last event up to the position
 // after, 0 if the caller does not know it.
 func (p *Partition) NextOf(name string, after, upTo, seen uint64) (next uint64, gaps []protocol.Gap) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	if p.closed {
-		return 0, nil
-	}
-	if t := p.topics.Find(name); t != nil && t.Exists() {
-		if at := p.nextPosition(t, max(after, t.RetainedAfter())); at <= upTo {
-			next = at
-		}
-	}
-	if next != 0 {
-		upTo = next - 1
-	}
-	return next, asGaps(p.gaps(&readQuery{after: after, topic: name, topics: seenOffset(seen)}, upTo))
+	return p.replica().NextOf(name, after, upTo, seen)
 }
 
-func asGaps(lost []partitionGap) (gaps []protocol.Gap) {
-	for _, g := range lost {
-		gaps = append(gaps, protocol.Gap{Topic: g.name, Epoch: g.epoch, From: g.from, To: g.to, Reason: g.reason})
-	}
-	return gaps
+// DeferredUpTo returns the last position at which [PlacesOf] belatedly reports events that may lie between two
+// positions, 0 if there are none. A consumer that may stop before that position needs [EarlyGaps].
+func DeferredUpTo(p *Partition, after, upTo uint64, match func(topic string) bool) (position uint64) {
+	return p.replica().DeferredUpTo(after, upTo, match)
 }
 
-// newestOf returns the position of a topic's last event. ok is false if that is not retained.
-func (p *Partition) newestOf(name string) (position uint64, ok bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	t := p.topics.Find(name)
-	if t == nil || !t.Retains(t.LastPosition) {
-		return 0, false
-	}
-	return t.LastPosition, true
+// EarlyGaps brings forward the gaps that [PlacesOf] would report after a consumer has passed some of their events. The
+// zero value is ready for one consumer of one partition. It is not safe for concurrent use.
+type EarlyGaps struct{ gaps replica.EarlyGaps }
+
+// Complete takes the gaps of a read that has reached a position. It adds those that may begin by then, and leaves out
+// the offsets that it has added to earlier reads. selectors and match are those of the read.
+func (e *EarlyGaps) Complete(p *Partition, selectors []protocol.Selector, match func(topic string) bool, gaps []protocol.Gap, reached uint64) (list []protocol.Gap) {
+	return e.gaps.Complete(p.replica(), selectors, match, gaps, reached)
 }
 
-// recordAt reads one event, nil if it is not retained.
-func (p *Partition) recordAt(position uint64) (*Record, error) {
-	got, err := p.readPlanned(func() readPlan {
-		plan := readPlan{epoch: p.lostQuorum}
-		if s, i, ok := p.findRecord(position); ok {
-			if t := p.topics.Of(s.Index, i); t != nil && t.Retains(position) {
-				p.addRecord(&plan, 1, s, i, t)
-			}
-		}
-		return plan
-	})
-	if err != nil || len(got.records) == 0 {
-		return nil, err
-	}
-	return got.records[0], nil
-}
+// Expiry shows the consumers of a partition which events retention is about to remove or has just removed.
+type Expiry struct{ p *replica.Replica }
 
-// lag returns how many retained events a consumer has not finished, and the time of the oldest.
-func (p *Partition) lag(s *consumer.State, selectors []protocol.Selector) (events uint64, oldest int64) {
-	upTo := p.end()
-	if s.Until != 0 {
-		upTo = s.Until
-	}
-	events = p.countMatching(selectors, s.Floor, upTo)
-	if events > 0 {
-		oldest = p.firstMatching(selectors, s.Floor, upTo)
-	}
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	for _, o := range s.Open {
-		n := uint64(1)
-		if t := p.topics.Find(o.Topic); o.Topic != "" && t != nil && t.Exists() {
-			n = p.countRecords(t, max(o.Position-1, t.RetainedAfter()), s.Floor)
-		}
-		events += n
-		if s, i, ok := p.findRecord(o.Position); ok && (oldest == 0 || s.Time(i) < oldest) {
-			oldest = s.Time(i)
-		}
-	}
-	return events, oldest
-}
+// ExpiryOf returns the expiry view of a replica.
+func ExpiryOf(p *Partition) Expiry { return Expiry{p.replica()} }
 
-// countMatching counts the retained events between two positions whose topics match. If all events of a topic lie
-// between them, their number is known. The other topics are counted by the index: one by one, or all in one pass if
-// there are many.
-func (p *Partition) countMatching(selectors []protocol.Selector, after, upTo uint64) (events uint64) {
-	cut := map[string]struct{}{}
-	eachRetaining(p, selectors, func(t *topics.Topic) {
-		switch {
-		case !t.Exists() || t.Events() == 0 || t.LastPosition <= after:
-		case t.LastPosition <= upTo && (t.Events() == 1 || after <= t.RetainedAfter()):
-			events += t.Events()
-		default:
-			cut[t.Name] = struct{}{}
-		}
-	})
-	if len(cut) > scanTopics {
-		p.eachRetained(after, upTo, func(t *topics.Topic) bool { _, is := cut[t.Name]; return is }, func(int64) bool {
-			events++
-			return true
-		})
-		return events
-	}
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	for name := range cut {
-		if t := p.topics.Find(name); t != nil && t.Exists() {
-			events += p.countRecords(t, max(after, t.RetainedAfter()), upTo)
-		}
-	}
-	return events
-}
+// OlderThan returns the position up to which all events are older than age.
+func (x Expiry) OlderThan(age time.Duration) uint64 { return x.p.OlderThan(age) }
 
-// firstMatching returns the time of the first retained event of the selectors' topics between two positions.
-func (p *Partition) firstMatching(selectors []protocol.Selector, after, upTo uint64) (first int64) {
-	p.eachRetained(after, upTo, func(t *topics.Topic) bool { return matching.Covers(selectors, t.Name) }, func(at int64) bool {
-		first = at
-		return false
-	})
-	return first
-}
+// TakeRemoved returns the events that retention has removed since the previous call, at most the latest 32,768.
+// Removals are recorded only while the partition has consumers.
+func (x Expiry) TakeRemoved() []Place { return placesOf(x.p.TakeRemoved()) }
 
-// eachRetained visits the times of retained events between two positions until visit returns false. It releases the
-// lock from time to time.
-func (p *Partition) eachRetained(after, upTo uint64, match func(*topics.Topic) bool, visit func(at int64) bool) {
-	for more := true; more; {
-		p.mu.RLock()
-		reached := min(upTo, p.position, p.scanLimit(after))
-		more = reached > after
-		p.walkAll(after, reached, match, func(s *segment.Segment, i int, t *topics.Topic) bool {
-			if t.Retains(s.Position(i)) {
-				more = visit(s.Time(i))
-			}
-			return more
-		})
-		after = reached
-		p.mu.RUnlock()
-	}
+// Read returns an event even if retention has removed it. It returns nil if the record has left the disk or its topic
+// was deleted.
+func (x Expiry) Read(position uint64) (*Record, error) { return x.p.ReadExpired(position) }
+
+// CheckStart returns an error if a consumer of the topics can't begin at a start.
+func (b *Broker) CheckStart(topics []string, after string) error {
+	return b.hub.CheckStart(topics, after)
 }

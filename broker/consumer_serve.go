@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -81,16 +82,16 @@ func (b *Broker) serveConsumer(ctx context.Context, req []byte) ([]byte, error) 
 	case q.Begin:
 		err = b.beginConsumer(ctx, p, q)
 	default:
-		info, err = p.consumerInfo(q)
+		info, err = consumerInfo(p, q)
 	}
 	if err != nil {
 		return nil, err
 	}
-	info.Partitions = p.lineage.Load().partitions()
+	info.Partitions = p.Partitions()
 	return json.Marshal(info)
 }
 
-func (b *Broker) beginConsumer(ctx context.Context, p *Partition, q ConsumerQuery) error {
+func (b *Broker) beginConsumer(ctx context.Context, p *replica.Replica, q ConsumerQuery) error {
 	selectors, err := protocol.ParseSelectors(q.Topics)
 	if err != nil {
 		return err
@@ -102,16 +103,16 @@ func (b *Broker) beginConsumer(ctx context.Context, p *Partition, q ConsumerQuer
 	if start.Kind == wire.StartUnset {
 		start.Kind = wire.StartLatest
 	}
-	state, err := b.startState(p, selectors, start, q.Ordered)
+	state, err := b.hub.ConsumerState(p, selectors, start, q.Ordered)
 	if err != nil {
 		return err
 	}
 	if q.Bounded {
-		state.Until = max(p.end(), 1)
+		state.Until = max(p.End(), 1)
 	} else if before, ok := p.Consumer(q.ID); ok {
 		state = before.State.GoBack(state)
 	}
-	return b.changeConsumers(ctx, p.id, []consumer.Change{{Kind: consumer.Put, ID: q.ID, Epoch: q.Epoch, State: consumer.AppendState(nil, &state)}})
+	return b.changeConsumers(ctx, p.ID(), []consumer.Change{{Kind: consumer.Put, ID: q.ID, Epoch: q.Epoch, State: consumer.AppendState(nil, &state)}})
 }
 
 func (b *Broker) changeConsumers(ctx context.Context, partition uint16, changes []consumer.Change) error {
@@ -119,7 +120,7 @@ func (b *Broker) changeConsumers(ctx context.Context, partition uint16, changes 
 }
 
 // consumerInfo returns nothing for a consumer that does not exist.
-func (p *Partition) consumerInfo(q ConsumerQuery) (info ConsumerInfo, err error) {
+func consumerInfo(p *replica.Replica, q ConsumerQuery) (info ConsumerInfo, err error) {
 	selectors, err := protocol.ParseSelectors(q.Topics)
 	if err != nil {
 		return info, err
@@ -129,26 +130,12 @@ func (p *Partition) consumerInfo(q ConsumerQuery) (info ConsumerInfo, err error)
 		if !ok {
 			continue
 		}
-		events, oldest := p.lag(&c.State, selectors)
+		events, oldest := p.Lag(&c.State, selectors)
 		if info.Events += events; oldest != 0 && (info.Oldest == 0 || oldest < info.Oldest) {
 			info.Oldest = oldest
 		}
 	}
 	return info, nil
-}
-
-// Consumers lists the partition's consumers by id.
-func (p *Partition) Consumers() []consumer.Consumer {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.consumers.List()
-}
-
-// Consumer returns one of the partition's consumers.
-func (p *Partition) Consumer(id string) (c consumer.Consumer, ok bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.consumers.Get(id)
 }
 
 // SaveProgress replicates the states of consumers in one entry, and returns once a quorum has it. After
@@ -158,28 +145,22 @@ func (b *Broker) SaveProgress(ctx context.Context, partition uint16, list []cons
 	if p == nil {
 		return ErrNotLeader
 	}
-	changes := make([]consumer.Change, len(list))
-	p.mu.RLock()
-	for i := range list {
-		changes[i] = consumer.Change{Kind: consumer.Progress, ID: list[i].ID, Epoch: list[i].Epoch, State: splitState{p}.encodeProgress(list[i].State)}
-	}
-	p.mu.RUnlock()
-	return b.changeConsumers(ctx, partition, changes)
+	return b.changeConsumers(ctx, partition, p.ProgressOf(list))
 }
 
 // RecordAt reads one event, nil if it is not retained any more.
 func (b *Broker) RecordAt(partition uint16, position uint64) (*Record, error) {
-	p := b.Partition(partition)
-	r, err := p.recordAt(position)
+	p := b.ensureReplica(partition)
+	r, err := p.RecordAt(position)
 	if err != nil {
-		b.startRepair(p, err) // the caller tries again
+		b.repairs.Start(p, err) // the caller tries again
 	}
 	return r, err
 }
 
 // Newest reads a topic's last event from the replica on this node, nil if none is retained.
 func (b *Broker) Newest(partition uint16, topic string) (*Record, error) {
-	position, ok := b.Partition(partition).newestOf(topic)
+	position, ok := b.ensureReplica(partition).NewestOf(topic)
 	if !ok {
 		return nil, nil
 	}

@@ -1,14 +1,15 @@
 package broker
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
 )
 
 const unknownGap = "gap * 0-0 expired"
@@ -48,15 +49,15 @@ func resumeAfterUnloggedRemoval(t *testing.T, cause string) {
 		f.publish(data[:1], data)
 	}
 	if cause == "full disk" {
-		f.p.policies.removeUpTo("a", 5)
+		f.p.RemoveUpTo("a", 5)
 	} else {
 		f.put(protocol.Policy{Pattern: "a", MaxEvents: 1})
 		time.Sleep(time.Second)
 	}
 	if synctest.Wait(); cause == "resumed" || cause == "restarted" {
-		f.p.policies.logged.Store(&loggedPolicies{list: f.catalog.Load(), sequence: 1, active: true})
+		f.p.Apply(0, (&command.PolicyChange{Sequence: 1, Edits: f.p.Policies().EditsTo(f.catalog.Load())}).Encode())
 	}
-	endActiveSegment(f.p)
+	f.p.Probe().EndSegment()
 	f.publish("b", "b5")
 	if f.rewriteSegments(f.p); cause == "restarted" {
 		f.check(f.p.Restore(snapOf(t, f.p), ""))
@@ -81,8 +82,7 @@ func resumeAfterUnloggedRemoval(t *testing.T, cause string) {
 			t.Errorf("after item %d of %q: got %q", i, textsOf(whole), got)
 		}
 	}
-	strict := other.subscribe(first.Cursor, "*")
-	strict.options |= failsOnGap
+	strict := other.subscribeWith(SubscribeOptions{OnGapError: true}, first.Cursor, "*")
 	if b, err := strict.Pull(1); err == nil {
 		t.Errorf("with on_gap=error: got %q, want an error", textsOf(b))
 	}
@@ -91,10 +91,10 @@ func resumeAfterUnloggedRemoval(t *testing.T, cause string) {
 func TestUnloggedRemovalsAreStoredOnlyAfterTheUpgrade(t *testing.T) {
 	f := newFixture(t, 1)
 	f.publishEach([]string{"a"}, "1", "2")
-	p := f.Partition(0)
-	p.policies.removeUpTo("a", 1)
+	p := f.ensureReplica(0)
+	p.RemoveUpTo("a", 1)
 	for _, upgraded := range []bool{false, true} {
-		p.policies.upgraded = func() bool { return upgraded }
+		f.options.Applications = func() bool { return upgraded }
 		if snapOf(t, p); HasApplicationFormat(f.Broker) != upgraded {
 			t.Errorf("got state version 4: %v, want %v", !upgraded, upgraded)
 		}
@@ -112,28 +112,15 @@ func TestAnEditedDeferralDoesNotStall(t *testing.T) {
 		_, plain := f.poll(cursor, 10, "*")
 		for entry, gaps := range map[uint64][]string{1: nil, 1000: {unknownGap}, 1<<46 - 1: {unknownGap}} {
 			for _, position := range []uint64{3, math.MaxUint64} {
-				s := f.subscribe(cursor, "*")
-				s.state.cursors[0].owe(deferral{until: position, unindexed: position, entry: entry})
+				edited, err := wire.ParseCursor(cursor, *f.salt.Load())
+				f.check(err)
+				edited.Wide, edited.Removed = true, []wire.RemovedMark{{Fingerprint: entry<<2 | 1, Position: position}} // a deferral
 				for _, node := range []*fixture{f, follower.fixture, edge} {
-					if got := wantPages(t, node, s.Cursor(), append([]string{"1", "2", "3"}, gaps...)...); got != plain {
+					if got := wantPages(t, node, edited.Text(*f.salt.Load()), append([]string{"1", "2", "3"}, gaps...)...); got != plain {
 						t.Errorf("entry %d, position %d: got the final cursor %s, want %s", entry, position, got, plain)
 					}
 				}
 			}
 		}
 	})
-}
-
-func BenchmarkDeferralExpire(b *testing.B) {
-	for _, topics := range []int{1000, 100_000} {
-		b.Run(fmt.Sprint("topics=", topics), func(b *testing.B) {
-			f := newFixture(b, 1, protocol.Policy{Pattern: "**", MaxAge: "1h"})
-			f.manyTopics(topics)
-			p, d := f.Partition(0), deferral{until: 1}
-			d.expire(p)
-			for b.Loop() {
-				d.expire(p)
-			}
-		})
-	}
 }

@@ -130,7 +130,7 @@ func (m *cursorModel) page(limit int, mayBreak bool) (upToDate bool) {
 		}
 	}
 	if m.cursor = b.Cursor; !mayBreak { // the selectors are final
-		m.cursor = wire.ShortCursor(b.Cursor, *s.broker.salt.Load())
+		m.cursor = wire.ShortCursor(b.Cursor, *m.nodes[0].salt.Load())
 	}
 	return b.UpToDate
 }

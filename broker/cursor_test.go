@@ -2,12 +2,13 @@ package broker
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -45,7 +46,7 @@ func wantCopies(t *testing.T, got []string, n int, want string) {
 }
 
 func TestCursorsAreExactForAnyNumberOfTopics(t *testing.T) {
-	for _, n := range []int{fewSelectors, fewSelectors + 1, protocol.MaxMarks, protocol.MaxMarks + 1, 64, 65, protocol.MaxSelectors} {
+	for _, n := range []int{subscriber.FewSelectors, subscriber.FewSelectors + 1, protocol.MaxMarks, protocol.MaxMarks + 1, 64, 65, protocol.MaxSelectors} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			f, topics := newFixture(t, 3), numberedTopics(n)
 			f.publishEach([]string{"other"}, "added", "added")
@@ -59,7 +60,7 @@ func TestCursorsAreExactForAnyNumberOfTopics(t *testing.T) {
 }
 
 func TestLastEventsAreExactForAnyNumberOfMatchingTopics(t *testing.T) {
-	for _, c := range []struct{ topics, last int }{{maxLastLookups - 1, 2}, {maxLastLookups + 1, 2}, {maxSkippedTopics + 2000, 1}} {
+	for _, c := range []struct{ topics, last int }{{replica.MaxLastLookups - 1, 2}, {replica.MaxLastLookups + 1, 2}, {subscriber.MaxSkippedTopics + 2000, 1}} {
 		synctest.Test(t, func(t *testing.T) {
 			f, topics := newFixture(t, 1), numberedTopics(c.topics)
 			f.publishEach(topics[:1], "old")
@@ -130,54 +131,13 @@ func TestWideCursorsWaitForAllNodes(t *testing.T) {
 		}
 	}
 	check(s.Cursor())
-	check(f.StartCursor(s.selectors, wire.Start{Kind: wire.StartLatest}))
+	check(f.StartCursor(s.Selectors(), wire.Start{Kind: wire.StartLatest}))
 	_, narrow := drain(t, s, 10)
 	upgraded = true
 	check(s.Cursor())
-	check(f.StartCursor(s.selectors, wire.Start{Kind: wire.StartLatest}))
+	check(f.StartCursor(s.Selectors(), wire.Start{Kind: wire.StartLatest}))
 	f.publish(topics[0], "next")
 	check(f.want(f.subscribe(narrow, topics...), "next"))
-}
-
-// agedCursor returns a cursor whose selectors are all at different positions, in partitions of a billion events.
-func agedCursor(f *fixture, selectors []string) string {
-	random := rand.New(rand.NewPCG(1, 2))
-	list, _ := protocol.ParseSelectors(selectors)
-	r := newSubscription(f.Broker, list).state
-	for i := range list {
-		r.addStarts(f.catalog.Load(), []int{i}, wire.Start{Kind: wire.StartLast})
-		r.seen[i] = random.Uint64N(1e9)
-	}
-	for _, c := range r.cursors {
-		c.start, c.position = nil, random.Uint64N(1e9)
-		c.limits = startLimits{began: 1e9, since: 2e18 + 1e7*uint64(c.partition), last: 1000}
-	}
-	r.begin()
-	return r.cursorText()
-}
-
-func TestTheLargestStartFitsIntoACursor(t *testing.T) {
-	f := newFixture(t, 64)
-	if n := len(agedCursor(f, append(numberedTopics(protocol.MaxSelectors-1), "w.*"))); n > maxCursorText {
-		t.Errorf("got %d characters, want at most %d", n, maxCursorText)
-	}
-}
-
-func TestAnAdditionThatWouldOverflowTheCursorIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t, 64)
-		for patterns := []string{"p.*"}; ; {
-			cursor := agedCursor(f, patterns)
-			patterns = append(patterns, fmt.Sprint("p", len(patterns), ".*"))
-			b, err := f.subscribe(cursor, patterns...).Pull(1)
-			if protocol.CodeOf(err) == protocol.BadRequest && len(patterns) > 4 {
-				return
-			}
-			if err != nil || len(b.Cursor) > maxCursorText {
-				t.Fatalf("%d patterns: got %d characters, %v, want at most %d", len(patterns), len(b.Cursor), err, maxCursorText)
-			}
-		}
-	})
 }
 
 func TestADuplicateGivesNoHistoryToAPublisherWithoutPermission(t *testing.T) {

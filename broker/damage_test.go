@@ -23,12 +23,12 @@ func TestADamagedEventIsFetchedFromAnotherReplica(t *testing.T) {
 	pair[0].cutSegment()
 	pair[1].cutSegment()
 	p := pair[0].logs[0].partition
-	path := p.segments[0].Path
+	path := segmentsOf(p)[0].Path
 	good, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := p.segments[0].Span(20)
+	w := segmentsOf(p)[0].Span(20)
 	for at := w.From; at < w.To; at++ { // each offset class of a record: length, checksum, position, event
 		flip(t, path, at*8+at%8)
 		got := pair[0].take(10, "earliest", "t0")
@@ -46,7 +46,7 @@ func TestWithoutAnotherReplicaADamagedEventIsRefused(t *testing.T) {
 	pair[0].fill(50) // the other has nothing
 	pair[0].cutSegment()
 	p := pair[0].logs[0].partition
-	flip(t, p.segments[0].Path, (p.segments[0].Span(20).From+12)*8)
+	flip(t, segmentsOf(p)[0].Path, (segmentsOf(p)[0].Span(20).From+12)*8)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	s := pair[0].subscribe("earliest", "t0")
@@ -73,13 +73,13 @@ func TestAReaderOfADamagedEventIsToldWhatToDo(t *testing.T) {
 	if _, err := p.Snapshot(); err != nil { // writes what is in memory
 		t.Fatal(err)
 	}
-	p.tail.evict(0)
-	if _, err := p.segments[0].File.WriteAt([]byte{0xff}, p.segments[0].Span(1).From+segment.RecordHead+3); err != nil {
+	p.Probe().EvictTail()
+	if _, err := segmentsOf(p)[0].File.WriteAt([]byte{0xff}, segmentsOf(p)[0].Span(1).From+segment.RecordHead+3); err != nil {
 		t.Fatal(err)
 	}
 	_, err := f.subscribe("earliest", "a").Pull(10)
 	e, ok := errors.AsType[*protocol.Error](err)
-	if !ok || e.Code != protocol.Internal || strings.Contains(e.Detail, p.dir) || !strings.Contains(e.Detail, "another node") {
+	if !ok || e.Code != protocol.Internal || strings.Contains(e.Detail, p.SegmentPath("")) || !strings.Contains(e.Detail, "another node") {
 		t.Errorf("got %v, want a refusal that says to read at another node, and no path", err)
 	}
 }
@@ -90,45 +90,21 @@ func TestScrubbingFindsDamageThatNobodyReads(t *testing.T) {
 	pair[1].follow(pair[0], 50)
 	for _, f := range pair {
 		f.cutSegment()
-		if err := f.logs[0].partition.tidySegments(); err != nil {
+		if err := f.logs[0].partition.Probe().Tidy(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	pair[0].options.ScrubRate = 1 << 30
 	p := pair[0].logs[0].partition
-	s := p.segments[0]
+	s := segmentsOf(p)[0]
 	flip(t, s.Path, s.Span(20).From*8)
 	flip(t, s.Path, (s.Span(49).To-1)*8)
-	if read := pair[0].scrubSegment(p, s); read == 0 {
+	if read := pair[0].repairs.ScrubReplica(p, 1<<30); read == 0 {
 		t.Fatal("nothing was read")
 	}
 	for i := range s.Len() {
 		if _, err := s.Span(i).Read(); err != nil {
 			t.Errorf("record %d: %v", i, err)
 		}
-	}
-}
-
-func TestADamagedIndexFileIsMadeAgain(t *testing.T) {
-	p := bare(t)
-	for i := range 20 {
-		p.Apply(uint64(i+1), entryOf(fmt.Sprint("t", i%5), time.Now().UnixNano(), make([]byte, i)))
-	}
-	s := p.growing()
-	if err := errors.Join(p.nextSegment(), p.tidySegments()); err != nil || !s.Sealed() {
-		t.Fatalf("not sealed: %v", err)
-	}
-	for bit := range 8 * s.IndexSize() {
-		flip(t, segment.IndexPath(s.Path), bit)
-		again, err := segment.Open(s.Path, s.Size, p.topics.SlotOf)
-		if err != nil {
-			t.Fatalf("bit %d: %v", bit, err)
-		}
-		if again.Sealed() || again.Len() != s.Len() {
-			t.Fatalf("bit %d of the index file was wrong, and it was used", bit)
-		}
-		again.Close()
-		flip(t, segment.IndexPath(s.Path), bit)
 	}
 }
 
@@ -139,10 +115,10 @@ func TestADamagedIndexGivesNoEventsOfAnotherTopic(t *testing.T) {
 	f.publish("secret", "2")
 	f.cutSegment()
 	f.publish("a", "3")
-	if err := p.tidySegments(); err != nil {
+	if err := p.Probe().Tidy(); err != nil {
 		t.Fatal(err)
 	}
-	s := p.segments[0]
+	s := segmentsOf(p)[0]
 	n := s.Len()
 	file, err := os.OpenFile(segment.IndexPath(s.Path), os.O_RDWR, 0)
 	if err != nil {
@@ -168,25 +144,6 @@ func TestADamagedIndexGivesNoEventsOfAnotherTopic(t *testing.T) {
 	}
 }
 
-func TestASegmentWithABitWrongAnywhereIsNotOpenedWithoutItsIndex(t *testing.T) {
-	p := bare(t)
-	for i := range 10 {
-		p.Apply(uint64(i+1), entryOf("a", time.Now().UnixNano(), make([]byte, i)))
-	}
-	s := p.growing()
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
-	for bit := range 8 * s.Size {
-		flip(t, s.Path, bit)
-		again, err := segment.Open(s.Path, s.Size, p.topics.SlotOf)
-		if err == nil && again.First == s.First {
-			t.Fatalf("bit %d (byte %d) was wrong, and the segment was opened", bit, bit/8)
-		}
-		flip(t, s.Path, bit)
-	}
-}
-
 func TestASegmentThatIsTooShortIsDamaged(t *testing.T) {
 	f := newFixture(t, 1)
 	p := f.logs[0].partition
@@ -195,11 +152,11 @@ func TestASegmentThatIsTooShortIsDamaged(t *testing.T) {
 	}
 	f.cutSegment()
 	f.publish("a", "last")
-	if err := p.tidySegments(); err != nil {
+	if err := p.Probe().Tidy(); err != nil {
 		t.Fatal(err)
 	}
 	state := snapOf(t, p)
-	if err := os.Truncate(p.segments[0].Path, 100); err != nil {
+	if err := os.Truncate(segmentsOf(p)[0].Path, 100); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.Restore(state, ""); !errors.Is(err, ErrDamaged) {
@@ -215,7 +172,7 @@ func TestARecordThatTheDiskCanNotReadIsRepaired(t *testing.T) {
 		f.cutSegment()
 	}
 	p := pair[0].logs[0].partition
-	s := p.segments[0]
+	s := segmentsOf(p)[0]
 	was := s.File
 	s.File, _ = os.OpenFile(s.Path, os.O_WRONLY, 0) // ReadAt fails with an errno that is no EOF, as EIO would
 	defer was.Close()                               // the broker closes the other file, after the repair has ended
@@ -234,18 +191,18 @@ func TestADamagedRecordDoesNotKeepOtherSegmentsFromCompaction(t *testing.T) {
 		}
 		f.cutSegment()
 	}
-	if err := p.tidySegments(); err != nil {
+	if err := p.Probe().Tidy(); err != nil {
 		t.Fatal(err)
 	}
-	w, _ := p.spanOf(1)
+	w := segmentsOf(p)[0].Span(0)
 	flip(t, w.Segment.Path, (w.From+20)*8)
 	if err := f.DeleteTopic(context.Background(), "x"); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.tidySegments(); err != nil {
+	if err := p.Probe().Tidy(); err != nil {
 		t.Fatal(err)
 	}
-	if len(p.replaced) == 0 {
+	if p.Probe().Contents().Replaced == 0 {
 		t.Errorf("the second segment, which is whole, was not compacted either")
 	}
 }
@@ -258,7 +215,7 @@ func TestAReplicaWhoseSegmentDiffersIsReported(t *testing.T) {
 	pair[1].follow(pair[0], 49)
 	pair[0].cutSegment()
 	pair[1].cutSegment()
-	sums := pair[0].logs[0].partition.newChecksums()
+	sums := pair[0].logs[0].partition.NewChecksums()
 	if len(sums) != 1 {
 		t.Fatalf("got %d sums to tell, want 1", len(sums))
 	}
@@ -273,23 +230,7 @@ func TestAReplicaWhoseSegmentDiffersIsReported(t *testing.T) {
 	case <-time.After(10 * time.Second):
 		t.Error("nothing was reported")
 	}
-	if d := pair[0].logs[0].partition.takeDivergences(); len(d) > 0 {
+	if d := pair[0].logs[0].partition.TakeDivergences(); len(d) > 0 {
 		t.Errorf("the leader differs from itself: %v", d)
-	}
-}
-
-func TestAFailingDiskEndsTheNodeWithAReason(t *testing.T) {
-	p := bare(t)
-	ended := make(chan error, 1)
-	p.fatal = func(err error) { ended <- err }
-	p.Apply(1, entryOf("a", 1, make([]byte, 1)))
-	_ = p.growing().File.Close() // writes fail from now on
-	go func() {
-		for i := uint64(2); ; i++ {
-			p.Apply(i, entryOf("a", 1, make([]byte, flushBytes)))
-		}
-	}()
-	if err := <-ended; !strings.Contains(err.Error(), "append to") {
-		t.Errorf("got %v, want what could not be written", err)
 	}
 }

@@ -31,7 +31,7 @@ func newMirror(leader *fixture) mirror {
 }
 
 func (m mirror) open(id uint16) {
-	m.logs = append(m.logs, &memoryLog{partition: m.Partition(id)})
+	m.logs = append(m.logs, &memoryLog{partition: m.ensureReplica(id)})
 	m.OpenPartition(id, mirrorLog{m.logs[id]})
 }
 
@@ -47,15 +47,16 @@ func (m mirror) catchUp() {
 		log.mu.Lock()
 		entries := log.entries
 		log.mu.Unlock()
-		for _, entry := range entries[s.applied():] {
-			if s.p.Apply(s.applied()+1, entry); !s.Frozen() || len(m.logs) == len(m.leader.logs) {
+		for _, entry := range entries[s.p.Applied():] {
+			if s.p.Apply(s.p.Applied()+1, entry); !s.Frozen() || len(m.logs) == len(m.leader.logs) {
 				continue
 			}
-			split := s.p.lineage.Load().freeze.Split
+			freeze, _ := s.p.Freeze()
+			split := freeze.Split
 			snapshot, release, err := s.Copy(m.t.Context(), split)
 			m.check(err)
 			var state bytes.Buffer
-			m.check(errors.Join(snapshot.Persist(&state), m.Partition(split.Child).Restore(&state, "")))
+			m.check(errors.Join(snapshot.Persist(&state), m.ensureReplica(split.Child).Restore(&state, "")))
 			release()
 			m.open(split.Child)
 		}
@@ -64,11 +65,11 @@ func (m mirror) catchUp() {
 }
 
 func (m mirror) step(chance *rand.Rand) {
-	switch p, n := m.Partition(uint16(chance.IntN(len(m.logs)))), chance.IntN(100); {
+	switch p, n := m.ensureReplica(uint16(chance.IntN(len(m.logs)))), chance.IntN(100); {
 	case n < 20 || len(m.logs) < len(m.leader.logs):
 		m.catchUp()
 	case n < 22:
-		p.trimAll(time.Now(), p.logTime())
+		p.Probe().Trim(time.Now(), p.LogTime())
 	case n < 23:
 		m.rewriteSegments(p)
 	}
@@ -98,7 +99,7 @@ func resumeAmongCompacted(t *testing.T, source string, selectors []string) {
 	time.Sleep(2 * time.Second)
 	f.prepareSplit()
 	f.publish("b", "last")
-	f.rewriteSegments(f.Partition(0))
+	f.rewriteSegments(f.ensureReplica(0))
 	first, err := f.subscribe(cursor, selectors...).Pull(1)
 	f.check(err)
 	next := m.fixture
@@ -111,7 +112,7 @@ func resumeAmongCompacted(t *testing.T, source string, selectors []string) {
 		m.catchUp()
 	case "uncompacted":
 		m.catchUp()
-		m.Partition(0).trimAll(time.Now(), time.Now())
+		m.ensureReplica(0).Probe().Trim(time.Now(), time.Now())
 	}
 	s := next.subscribe(first.Cursor, selectors...)
 	got := append(textsOf(first), next.read(s, 1)...)
@@ -137,7 +138,7 @@ func TestDroppingAnotherPartitionsEventsKeepsGapsExact(t *testing.T) {
 		f.publish(topic, "3")
 		f.splitTo(2)
 		f.publish(movingTopic("c."), "x")
-		p := f.Partition(1)
+		p := f.ensureReplica(1)
 		f.rewriteSegments(p)
 		f.publish(topic, "4")
 		f.publish(topic, "5")
@@ -146,28 +147,4 @@ func TestDroppingAnotherPartitionsEventsKeepsGapsExact(t *testing.T) {
 			f.check(p.Restore(snapOf(t, p), ""))
 		}
 	})
-}
-
-func TestACursorWithoutRoomForItsDeferralsGetsOneGapPerSelector(t *testing.T) {
-	f, selectors := newFixture(t, 64), []string{"*"}
-	for i := range protocol.MaxSelectors - 1 {
-		selectors = append(selectors, fmt.Sprint("a.", i))
-	}
-	s := f.subscribe("latest", selectors...)
-	plain := f.want(s)
-	owed := deferral{until: 1 << 41, unindexed: 1 << 40, entry: 1 << 40}
-	for _, c := range s.state.cursors {
-		c.owe(owed)
-	}
-	if n := len(s.Cursor()); n > maxCursorText {
-		t.Fatalf("got %d characters, want at most %d", n, maxCursorText)
-	}
-	resumed := f.subscribe(s.Cursor(), selectors...)
-	var gaps []string
-	for _, selector := range resumed.Selectors() {
-		gaps = append(gaps, fmt.Sprintf("gap %s 0-0 expired", selector))
-	}
-	if got := f.want(resumed, gaps...); got != plain {
-		t.Errorf("at the end of the log: got %s, want %s", got, plain)
-	}
 }

@@ -17,18 +17,15 @@
 //	publish.go            Submit checks events and places them in partitions
 //	publish_queue.go      batches of this node go to the partition's leader
 //	publish_batcher.go    the leader makes one log entry of what all nodes send
-//	partition_apply.go    every replica applies the entry: topic, offset, position, bytes
-//	partition_wait.go     readers are woken
-//
-// # Deliver: from file to file
-//
-//	registry.go           which readers follow a topic
-//	subscription.go       the reader's methods; subscription_start.go, where it begins
-//	subscription_pull.go  what the reader gets, from its cursors (cursor.go)
-//	subscription_read.go  where a cursor reads: the replica here, a feed (feeds.go), another node (remote.go)
-//	partition_read.go     the replica finds the events by its index, and reads them
+//	partition.go          every replica applies the entry, and wakes its subscribers
 //
 // # Packages below
+//
+// This package is one node: publish queues, peer calls, the leader's duties and the background loops. [Partition] and
+// [Subscription] are the exported faces of two internal packages. Each package imports only those after it.
+//
+//	internal/subscriber   subscriptions and cursors
+//	internal/replica      one partition on this node
 //
 //	catalog   the data that all nodes share     topics    a partition's table of topics
 //	command   the entries of a partition's log  dedupe    events that are published again
@@ -41,8 +38,8 @@
 //
 // # Concurrency
 //
-// Any goroutine may use a Broker, and the reading methods of a Partition. Apply, Snapshot and Restore of one partition
-// never overlap, and only they change its state. Pull, Arm and Close of a Subscription belong to one goroutine at a
-// time. Wake functions are called without any lock, and may call Pull. Lock order: Subscription, Broker, Partition.
-// Nothing does I/O under a Partition's lock.
+// Any goroutine may use a Broker. Apply, Snapshot and Restore of one Partition never overlap, and only they add events;
+// retention and compaction also change it, from other goroutines. Pull, Arm and Close of a Subscription belong to one
+// goroutine at a time. Wake functions are called without any lock, and may call Pull. Lock order: Subscription, Broker,
+// Partition.
 package broker

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
@@ -34,11 +35,11 @@ type heldResult struct {
 func (c *endChecks) hold(b *Broker, r *request, results []Result) []Result {
 	return slices.DeleteFunc(results, func(result Result) bool {
 		partition := r.catalog.PartitionOf(result.Topic)
-		return result.Err == nil && needsEndCheck(b, partition, result.Topic) && c.add(b, partition, heldResult{result, r})
+		return result.Err == nil && b.needsEndCheck(partition, result.Topic) && c.add(b, partition, heldResult{result, r})
 	})
 }
 
-func needsEndCheck(b *Broker, partition uint16, topic string) bool {
+func (b *Broker) needsEndCheck(partition uint16, topic string) bool {
 	if b.options.Peers == nil || b.local(partition) != nil || protocol.IsSystemTopic(topic) {
 		return false
 	}
@@ -70,7 +71,7 @@ func (c *endChecks) run(b *Broker, partition uint16) {
 		byRequest := map[*request][]Result{}
 		for _, h := range list {
 			if ended[h.Topic] {
-				h.Result = Result{Index: h.Index, Err: errEnded(h.Topic)}
+				h.Result = Result{Index: h.Index, Err: replica.EndedError(h.Topic)}
 			}
 			byRequest[h.request] = append(byRequest[h.request], h.Result)
 		}
@@ -110,9 +111,9 @@ func (c *endChecks) ask(b *Broker, partition uint16, list []heldResult) (ended m
 }
 
 // listEnded returns those of the topics that have ended, with only their names.
-func listEnded(p *Partition, topics []string) (list []protocol.TopicInfo) {
+func listEnded(p *replica.Replica, topics []string) (list []protocol.TopicInfo) {
 	for _, topic := range topics {
-		if endOf(p, topic) != 0 {
+		if p.EndOf(topic) != 0 {
 			list = append(list, protocol.TopicInfo{Topic: topic})
 		}
 	}

@@ -38,7 +38,7 @@ func wantEnded(t *testing.T, s *Subscription, want bool) {
 		time.Sleep(100 * time.Millisecond)
 	}
 	if !b.UpToDate || b.Ended != want {
-		t.Errorf("%v: got %+v, want up to date and ended %v", s.selectors, b, want)
+		t.Errorf("%v: got %+v, want up to date and ended %v", s.Selectors(), b, want)
 	}
 }
 

@@ -3,14 +3,12 @@ package broker
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/pushd/pushd/broker/feed"
 	"github.com/pushd/pushd/broker/leaders"
-	"github.com/pushd/pushd/protocol"
 )
 
 // cutLink is a link over which n0 can not be reached while cut is set.
@@ -144,18 +142,8 @@ func TestAReaderOnANodeThatIsCutOffIsServedByAFollower(t *testing.T) {
 		}
 		h.cut.Store(false)
 		time.Sleep(feed.LeaderBackoff)
-		if partition := p.edge.catalog.Load().PartitionOf("a"); p.nodes[0].broker.Partition(partition).streams() == 0 {
+		if partition := p.edge.catalog.Load().PartitionOf("a"); streams(p.nodes[0].broker.ensureReplica(partition)) == 0 {
 			t.Error("got no stream from the leader that can be reached again")
 		}
 	})
-}
-
-func TestANodeThatReadsNoAnswersGetsNoMoreTopics(t *testing.T) {
-	src, err := newFeedSource(newPartition(0, "", 0, nil), &feed.Request{})
-	for i := 0; err == nil && i <= 2*feed.MaxSelectors; i += 4096 {
-		err = src.change([]string{"a"}, slices.Repeat([]string{"a"}, 4096))
-	}
-	if len(src.unknown) > 2*feed.MaxSelectors || protocol.CodeOf(err) != protocol.Overloaded {
-		t.Errorf("got %d answers owed, %v, want no more than %d", len(src.unknown), err, 2*feed.MaxSelectors)
-	}
 }

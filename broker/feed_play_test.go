@@ -83,7 +83,7 @@ func (n *playNode) catchUp(partition, most int) (result any) {
 	for ; most > 0 && n.applied[partition] < len(n.play.entries[partition]); most-- {
 		n.applied[partition]++
 		at := n.applied[partition]
-		result = n.broker.Partition(uint16(partition)).Apply(uint64(at), n.play.entries[partition][at-1])
+		result = n.broker.ensureReplica(uint16(partition)).Apply(uint64(at), n.play.entries[partition][at-1])
 	}
 	return result
 }
@@ -123,7 +123,7 @@ func newPlay(t *testing.T, seed uint64) *play {
 		b := p.open(name, tail, nil)
 		n := &playNode{play: p, id: id, broker: b}
 		for partition := range c.Partitions {
-			b.Partition(uint16(partition))
+			b.ensureReplica(uint16(partition))
 			b.OpenPartition(uint16(partition), playLog{n, partition})
 		}
 		b.SetCatalog(c)
@@ -381,7 +381,7 @@ func (p *play) check() {
 		for name, t := range p.topics {
 			at, seen := r.at[name]
 			began := r.begun[name]
-			if !slices.ContainsFunc(r.sub.selectors, func(sel protocol.Selector) bool { return sel.Match(name) }) || !t.exists || !seen && !r.whole && (!r.settled || began.exists && began.epoch == t.epoch && began.last == t.last) {
+			if !slices.ContainsFunc(r.sub.Selectors(), func(sel protocol.Selector) bool { return sel.Match(name) }) || !t.exists || !seen && !r.whole && (!r.settled || began.exists && began.epoch == t.epoch && began.last == t.last) {
 				continue // nothing has come since it began
 			}
 			if at != (place{t.epoch, t.last}) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/feed"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -34,11 +35,7 @@ func (p *play) say(topic, data string) protocol.Published {
 }
 
 // streams returns how many streams a replica sends.
-func (p *Partition) streams() int {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return len(p.sources)
-}
+func streams(p *replica.Replica) int { return len(p.Probe().Contents().Feeds) }
 
 // fixture returns the edge node as a fixture, for the methods of that.
 func (p *play) fixture() *fixture { return &fixture{Broker: p.edge, t: p.t} }
@@ -101,7 +98,7 @@ func TestAFeedStopsAskingForTopicsWithoutReaders(t *testing.T) {
 		}
 		for _, n := range p.nodes {
 			for id := range uint16(2) {
-				if got := n.broker.Partition(id).streams(); got != 0 {
+				if got := streams(n.broker.ensureReplica(id)); got != 0 {
 					p.t.Errorf("got %d sources at n%d, want none", got, n.id)
 				}
 			}
@@ -173,7 +170,7 @@ func TestTheLeaderIsTheSourceWhereverItGoes(t *testing.T) {
 			p.lead(id)
 			time.Sleep(2 * feed.Check)
 			for _, n := range p.nodes {
-				sources := n.broker.Partition(p.edge.catalog.Load().PartitionOf("a")).streams()
+				sources := streams(n.broker.ensureReplica(p.edge.catalog.Load().PartitionOf("a")))
 				if want := n.id == id; (sources > 0) != want {
 					p.t.Errorf("n%d leads: got %d streams from n%d", id, sources, n.id)
 				}
@@ -188,9 +185,9 @@ func TestBeyondTheSelectorLimitAFeedCopiesEverything(t *testing.T) {
 		f := p.fixture()
 		s := f.subscribe("latest", "a")
 		p.waits(s)
-		partition := p.nodes[0].broker.Partition(p.edge.catalog.Load().PartitionOf("a"))
-		if _, all := partition.sources[0].selectors.All["**"]; !all {
-			p.t.Errorf("got %v asked for, want everything", partition.sources[0].selectors.All)
+		partition := p.nodes[0].broker.ensureReplica(p.edge.catalog.Load().PartitionOf("a"))
+		if _, all := partition.Probe().Contents().Feeds[0].All["**"]; !all {
+			p.t.Errorf("got %v asked for, want everything", partition.Probe().Contents().Feeds[0].All)
 		}
 		p.say("a", "1")
 		f.wantSoon(s, "1")
@@ -242,19 +239,5 @@ func TestAReaderAheadOfTheReplicaIsAnswered(t *testing.T) {
 	s := f.subscribe(c.Text(*f.salt.Load()), "a", "b")
 	if b, err := s.Pull(10); err != nil || b.UpToDate {
 		t.Errorf("got %+v, %v, want nothing yet, and not up to date", b, err)
-	}
-}
-
-func TestWhatAnotherNodeAnsweredIsGivenInPages(t *testing.T) {
-	left := readResult{upTo: 9, end: true, gaps: []partitionGap{{at: 2}, {at: 5}}}
-	for at := range uint64(4) {
-		left.records = append(left.records, &Record{Position: 3 + at})
-	}
-	page, left := left.split(left.pageEnd(2))
-	if page.upTo != 4 || len(page.records) != 2 || len(page.gaps) != 1 || page.end {
-		t.Errorf("first page: got %+v, want two records and a gap up to 4", page)
-	}
-	if left.upTo != 9 || len(left.records) != 2 || len(left.gaps) != 1 || !left.end {
-		t.Errorf("the rest: got %+v, want two records and a gap up to the end", left)
 	}
 }

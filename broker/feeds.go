@@ -23,16 +23,9 @@ func (h feedHost) Holds(partition uint16) bool { return h.local(partition) != ni
 
 func (h feedHost) PartitionOf(topic string) uint16 { return h.catalog.Load().PartitionOf(topic) }
 
-func (h feedHost) WakeTopics(topics []string) {
-	var room []*Subscription
-	for _, topic := range topics {
-		room = h.readers.wake(topic, room)
-	}
-}
+func (h feedHost) WakeTopics(topics []string) { h.hub.NewWaker().WakeTopics(topics) }
 
-func (h feedHost) WakePartition(partition uint16) {
-	h.readers.wakePartition(h.catalog.Load(), partition)
-}
+func (h feedHost) WakePartition(partition uint16) { h.hub.WakePartition(partition) }
 
 func (h feedHost) Stream(ctx context.Context, node string, request []byte, recv func(frame []byte) error) error {
 	return h.options.Peers.Stream(ctx, node, MethodFeed, request, recv)

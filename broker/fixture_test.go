@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -19,7 +20,7 @@ import (
 type memoryLog struct {
 	complete  atomic.Bool
 	mu        sync.Mutex // guards what follows
-	partition *Partition
+	partition *replica.Replica
 	entries   [][]byte
 	down      atomic.Bool
 }
@@ -70,7 +71,7 @@ func newFixture(t testing.TB, partitions int, policies ...protocol.Policy) *fixt
 	c := &catalog.Catalog{ClusterID: testCluster, Policies: policies}
 	for id := range partitions {
 		c.Partitions = append(c.Partitions, []string{"self"})
-		log := &memoryLog{partition: b.Partition(uint16(id))}
+		log := &memoryLog{partition: b.ensureReplica(uint16(id))}
 		f.logs = append(f.logs, log)
 		b.OpenPartition(uint16(id), log)
 	}
@@ -94,6 +95,11 @@ func (f *fixture) try(p protocol.Publish) (protocol.Published, error) {
 
 func (f *fixture) subscribe(after string, topics ...string) *Subscription {
 	f.t.Helper()
+	return f.subscribeWith(SubscribeOptions{Default: wire.StartEarliest, Live: true}, after, topics...)
+}
+
+func (f *fixture) subscribeWith(o SubscribeOptions, after string, topics ...string) *Subscription {
+	f.t.Helper()
 	start, err := wire.ParseStart(after, time.Now())
 	if err != nil {
 		f.t.Fatal(err)
@@ -102,7 +108,7 @@ func (f *fixture) subscribe(after string, topics ...string) *Subscription {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	s, err := f.Subscribe(selectors, start, SubscribeOptions{Default: wire.StartEarliest, Live: true})
+	s, err := f.Subscribe(selectors, start, o)
 	if err != nil {
 		f.t.Fatalf("subscribe to %v after %q: %v", topics, after, err)
 	}
@@ -165,7 +171,7 @@ func (f *fixture) read(s *Subscription, limit int) (got []string) {
 func (f *fixture) wantSoon(s *Subscription, want ...string) {
 	f.t.Helper()
 	if got := f.read(s, 10); !slices.Equal(got, want) {
-		f.t.Errorf("%v: got %q, want %q", s.selectors, got, want)
+		f.t.Errorf("%v: got %q, want %q", s.Selectors(), got, want)
 	}
 }
 

@@ -5,19 +5,15 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/command"
-	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/broker/internal/replica"
 )
 
-// retain applies retention four times a second until the broker closes. Age is measured by the time in the log, which
-// comes from the leader. So a replica with a wrong clock does not remove events that others keep.
+// retain applies retention four times a second until the broker closes.
 func (b *Broker) retain() {
 	for Pause(b.running, untilTrim()) {
 		for _, p := range b.replicas() {
 			now := b.options.Now()
-			p.trimAll(now, p.logTime())
-			storeForgotten(p, &b.options)
-			p.evictOld(now.Add(-tailKeep).UnixNano())
-			if p.isOverdue(now) && now.UnixNano()-p.restoredAt.Load() > int64(restoreQuiet) {
+			if p.Tend(now); p.IsOverdue(now) {
 				b.sendTime(p, now)
 			}
 		}
@@ -28,37 +24,25 @@ func (b *Broker) retain() {
 // idle node wakes up once for all of it.
 func untilTrim() time.Duration { return trimPeriod - time.Duration(time.Now().UnixNano())%trimPeriod }
 
-// evictOld drops events from memory that are on file and older than a time, in nanoseconds since 1970.
-func (p *Partition) evictOld(before int64) {
-	p.mu.RLock()
-	n := p.tail.olderThan(before, p.written)
-	p.mu.RUnlock()
-	if n == 0 {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.tail.drop(p.tail.olderThan(before, p.written)) // another state may have been restored in between
-}
-
 // sendTime puts the time into the log if this node leads. Without new events, the time of the log would stand still,
 // and no event would expire. A partition without a quorum does not delay the others.
-func (b *Broker) sendTime(p *Partition, now time.Time) {
-	if b.batcherOf(p.id) == nil || !p.sendingTime.CompareAndSwap(false, true) {
+func (b *Broker) sendTime(p *replica.Replica, now time.Time) {
+	here := b.batcherOf(p.ID())
+	if here == nil || now.UnixNano()-here.restoredAt.Load() <= int64(restoreQuiet) || !here.sendingTime.CompareAndSwap(false, true) {
 		return
 	}
 	if !b.spawn(func() {
-		defer p.sendingTime.Store(false)
-		b.proposeOptional(p.id, command.EncodeForget(now.UnixNano(), nil)) // the list is empty: only the time counts
+		defer here.sendingTime.Store(false)
+		b.proposeOptional(p.ID(), command.EncodeForget(now.UnixNano(), nil)) // the list is empty: only the time counts
 	}) {
-		p.sendingTime.Store(false)
+		here.sendingTime.Store(false)
 	}
 }
 
 // tidy proposes checksums and topics to forget for the partitions that this node leads, until the broker closes. A
 // partition without a quorum delays this, so disk space is reclaimed in a goroutine of its own.
 func (b *Broker) tidy() {
-	b.spawn(func() { reclaim(b) })
+	b.spawn(b.reclaim)
 	lastMinute := b.options.Now()
 	for Pause(b.running, untilTrim()) {
 		now := b.options.Now()
@@ -67,7 +51,7 @@ func (b *Broker) tidy() {
 			lastMinute = now
 		}
 		for _, p := range b.replicas() {
-			for _, c := range p.takeDivergences() {
+			for _, c := range p.TakeDivergences() {
 				b.resolveDivergence(p, c.First)
 			}
 			b.proposeChecksums(p)
@@ -78,28 +62,12 @@ func (b *Broker) tidy() {
 	}
 }
 
-// logProblem logs an error of sealing or compacting, unless it is the same as the last one.
-func (b *Broker) logProblem(p *Partition, err error) {
-	text := ""
-	if err != nil {
-		text = err.Error()
-	}
-	if text != p.lastProblem && err != nil {
-		b.options.Log.Error("cannot seal, compact or erase segments; retrying", "partition", p.id, "err", err)
-	}
-	p.lastProblem = text
-}
-
 // forgetUnused proposes to forget all topics that nobody uses, if this node leads. It waits for each entry, so that
 // publishes take turns with them.
-func (b *Broker) forgetUnused(p *Partition, now time.Time) {
-	var list []command.UnusedTopic
-	proposes := b.batcherOf(p.id) != nil
-	for first, more := uint32(0), true; more; first += topics.ChunkSlots {
-		if list, more = p.unusedTopics(list, first, now); len(list) >= forgetBatch || len(list) > 0 && !more {
-			proposes = proposes && b.proposeOptional(p.id, command.EncodeForget(now.UnixNano(), list))
-			list = list[:0]
-		}
+func (b *Broker) forgetUnused(p *replica.Replica, now time.Time) {
+	proposes := b.batcherOf(p.ID()) != nil
+	for list := range p.Unused(now) {
+		proposes = proposes && b.proposeOptional(p.ID(), command.EncodeForget(now.UnixNano(), list))
 	}
 }
 
@@ -110,3 +78,6 @@ func (b *Broker) proposeOptional(id uint16, entry []byte) bool {
 	_, err := b.proposeHere(ctx, id, entry)
 	return err == nil
 }
+
+// Pause waits. It returns false if ctx has ended.
+func Pause(ctx context.Context, d time.Duration) bool { return replica.Pause(ctx, d) }

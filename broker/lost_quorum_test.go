@@ -116,11 +116,11 @@ func TestAWebhookPassesALostQuorumAtOnce(t *testing.T) {
 	part := f.logs[0].partition
 	after, found, told := uint64(0), 0, 0
 	for range 5 {
-		places, gaps, reached := part.Places(after, p.Epoch+100, 10, func(string) bool { return true })
+		places, gaps, reached := part.Places(nil, after, p.Epoch+100, 10, func(string) bool { return true })
 		found, told, after = found+len(places), told+len(gaps), reached
 	}
-	if found != 4 || told != 1 || after != part.end() {
-		t.Errorf("got %d places, %d gaps, up to %d, want 4, 1 and %d", found, told, after, part.end())
+	if found != 4 || told != 1 || after != part.End() {
+		t.Errorf("got %d places, %d gaps, up to %d, want 4, 1 and %d", found, told, after, part.End())
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -69,7 +70,7 @@ func TestReplicasAgreeWithEachOtherAndWithAModel(t *testing.T) {
 				r.Fatal(err)
 			}
 			b := newBroker(Options{Self: "self", Dir: dir, TailBytes: 500, Now: p.now}) // without housekeeping: the model does it
-			b.OpenPartition(0, &memoryLog{partition: b.Partition(0)})
+			b.OpenPartition(0, &memoryLog{partition: b.ensureReplica(0)})
 			p.replicas[i] = &fixture{Broker: b, t: t}
 			defer b.Close()
 		}
@@ -106,7 +107,7 @@ func (p *pair) topic() string {
 func (p *pair) apply(entry []byte) (result any) {
 	p.entries = append(p.entries, entry)
 	for i, f := range p.replicas {
-		got := f.Partition(0).Apply(uint64(len(p.entries)), entry)
+		got := f.ensureReplica(0).Apply(uint64(len(p.entries)), entry)
 		if i > 0 && !reflect.DeepEqual(got, result) {
 			p.Fatalf("replicas answer differently: %+v and %+v", result, got)
 		}
@@ -208,14 +209,14 @@ func (p *pair) trim(*rapid.T) {
 	}
 	p.setPolicy(keep)
 	for _, f := range p.replicas {
-		f.Partition(0).trimAll(p.now(), p.now())
+		f.ensureReplica(0).Probe().Trim(p.now(), p.now())
 	}
 }
 
 // forget makes both replicas forget a topic, as if it had long been empty.
 func (p *pair) forget(*rapid.T) {
 	name := p.topic()
-	t := p.replicas[0].Partition(0).topics.Find(name)
+	t := topicOf(p.replicas[0].ensureReplica(0), name)
 	if t == nil {
 		return
 	}
@@ -234,7 +235,7 @@ func (p *pair) forget(*rapid.T) {
 
 // tend seals and compacts the segments of one replica.
 func (p *pair) tend(*rapid.T) {
-	if err := p.replicas[p.draw("replica", 2)].Partition(0).tidySegments(); err != nil {
+	if err := p.replicas[p.draw("replica", 2)].ensureReplica(0).Probe().Tidy(); err != nil {
 		p.Fatal(err)
 	}
 }
@@ -242,18 +243,18 @@ func (p *pair) tend(*rapid.T) {
 // cut begins a new segment on both, as if the last one was full.
 func (p *pair) cut(*rapid.T) {
 	for _, f := range p.replicas {
-		s := f.Partition(0)
-		if len(s.segments) == 0 || s.segments[len(s.segments)-1].Len() == 0 {
+		s := f.ensureReplica(0)
+		if len(segmentsOf(s)) == 0 || segmentsOf(s)[len(segmentsOf(s))-1].Len() == 0 {
 			return
 		}
-		if err := s.nextSegment(); err != nil {
+		if err := s.Probe().CutSegment(); err != nil {
 			p.Fatal(err)
 		}
 	}
 }
 
-func (p *pair) snapshot(replica int) (*bytes.Buffer, []SnapshotFile) {
-	s, err := p.replicas[replica].Partition(0).Snapshot()
+func (p *pair) snapshot(replica int) (*bytes.Buffer, []replica.File) {
+	s, err := p.replicas[replica].ensureReplica(0).Snapshot()
 	var state bytes.Buffer
 	if err == nil {
 		err = s.Persist(&state)
@@ -273,14 +274,14 @@ func (p *pair) crash(*rapid.T) {
 	if last.state == nil {
 		return
 	}
-	s := p.replicas[replica].Partition(0)
+	s := p.replicas[replica].ensureReplica(0)
 	if err := s.Restore(bytes.NewReader(last.state), ""); err != nil {
 		p.Fatal(err)
 	}
 	for i := last.entries; i < len(p.entries); i++ {
 		s.Apply(uint64(i+1), p.entries[i])
 	}
-	s.trimAll(p.now(), p.now())
+	s.Probe().Trim(p.now(), p.now())
 }
 
 // restart restores a replica from its own snapshot, in place, after retention
@@ -292,10 +293,10 @@ func (p *pair) restart(r *rapid.T) {
 	if p.draw("trim", 2) == 0 {
 		p.trim(r)
 	}
-	if err := f.Partition(0).Restore(state, ""); err != nil {
+	if err := f.ensureReplica(0).Restore(state, ""); err != nil {
 		p.Fatal(err)
 	}
-	f.Partition(0).trimAll(p.now(), p.now())
+	f.ensureReplica(0).Probe().Trim(p.now(), p.now())
 }
 
 // copy restores one replica from the other's snapshot.
@@ -303,22 +304,22 @@ func (p *pair) copy(r *rapid.T) {
 	from := p.draw("from", 2)
 	state, files := p.snapshot(from)
 	p.saved[1-from] = p.saved[from]
-	to := p.replicas[1-from].Partition(0)
-	dir := filepath.Join(to.dir, "received")
+	to := p.replicas[1-from].ensureReplica(0)
+	dir := filepath.Join(to.SegmentPath(""), "received")
 	if p.draw("trim", 2) == 0 {
 		p.trim(r) // what it removes now is left out
 	}
 	if err := errors.Join(os.MkdirAll(dir, 0o700), copyFiles(files, dir), to.Restore(state, dir)); err != nil {
 		p.Fatal(err)
 	}
-	to.trimAll(p.now(), p.now())
+	to.Probe().Trim(p.now(), p.now())
 }
 
 // compare checks the segments byte for byte, and the topics.
 func (p *pair) compare(*rapid.T) {
 	texts := [2]map[string][]byte{{}, {}}
 	for i, f := range p.replicas {
-		for _, s := range f.Partition(0).segments {
+		for _, s := range segmentsOf(f.ensureReplica(0)) {
 			written, err := os.ReadFile(s.Path)
 			if err != nil {
 				p.Fatal(err)
@@ -335,7 +336,7 @@ func (p *pair) compare(*rapid.T) {
 	}
 	for _, f := range p.replicas {
 		for name, want := range p.topics {
-			t := f.Partition(0).topics.Find(name)
+			t := topicOf(f.ensureReplica(0), name)
 			if want.exists && (t == nil || !t.Exists() || t.Last != want.last || t.Epoch != want.epoch) {
 				p.Fatalf("%s: got %+v, want %+v", name, t, want)
 			}
@@ -399,7 +400,7 @@ func (p *pair) begin(f *fixture, m *modelReader) {
 			if f == p.edge {
 				f = p.replicas[0]
 			}
-			m.at[name][t.epoch] = f.Partition(0).topics.Find(name).First - 1
+			m.at[name][t.epoch] = topicOf(f.ensureReplica(0), name).First - 1
 		}
 	}
 }

@@ -3,5 +3,5 @@ package broker
 // WakeSubscribers has a partition's waiting subscribers choose their source again. Call it when the local replica's
 // [Log] stops being current.
 func WakeSubscribers(b *Broker, partition uint16) {
-	b.readers.wakePartition(b.catalog.Load(), partition)
+	b.hub.WakePartition(partition)
 }

@@ -3,14 +3,9 @@ package broker
 import (
 	"context"
 	"fmt"
-	"runtime"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/pushd/pushd/broker/command"
-	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -29,32 +24,6 @@ func (f *fixture) manyTopics(n int) {
 			}
 		}
 		list = list[:0]
-	}
-}
-
-// TestListingTopicsLetsWritersIn has a writer come when the first topic is visited.
-func TestListingTopicsLetsWritersIn(t *testing.T) {
-	f := newFixture(t, 1)
-	f.manyTopics(20_000)
-	p := f.Partition(0)
-	var wrote atomic.Bool
-	seen, waited := 0, 0
-	p.eachNamed("t.", "", func(*topics.Topic) bool {
-		if seen++; seen == 1 {
-			go func() {
-				p.mu.Lock()
-				defer p.mu.Unlock()
-				wrote.Store(true)
-			}()
-		}
-		if !wrote.Load() {
-			waited++
-			runtime.Gosched()
-		}
-		return true
-	})
-	if seen != 20_000 || waited == seen {
-		t.Errorf("%d of 20000 topics were seen, %d of them before the writer had its turn", seen, waited)
 	}
 }
 
@@ -104,43 +73,5 @@ func TestTopicsAreListedInOrderOfTheirNames(t *testing.T) {
 	}
 	if seen != 300 {
 		t.Errorf("got %d topics, want 300", seen)
-	}
-}
-
-// TestOneSearchOfAllTopicsRunsAtATime holds the partition's lock, and looks at where the readers wait.
-func TestOneSearchOfAllTopicsRunsAtATime(t *testing.T) {
-	p := newFixture(t, 1).Partition(0)
-	all, err := protocol.ParseSelectors([]string{"**"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	const readers = 8
-	var wg sync.WaitGroup
-	p.mu.Lock()
-	for range readers {
-		wg.Go(func() { p.lastEvents(all, 0, 1) })
-	}
-	waiting, searching := 0, 0
-	for stacks := make([]byte, 1<<20); waiting < readers; runtime.Gosched() {
-		waiting, searching = 0, 0
-		for s := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
-			if strings.Contains(s, "lastEvents") && strings.Contains(s, "[sync.") {
-				waiting++
-				searching += strings.Count(s, "eachRetaining(")
-			}
-		}
-	}
-	p.mu.Unlock()
-	wg.Wait()
-	if searching != 1 {
-		t.Errorf("got %d searches at a time, want 1", searching)
-	}
-}
-
-func TestNestedPatternsCountAnEventOnce(t *testing.T) {
-	f := newFixture(t, 1)
-	f.publish("a.c.d", "x")
-	if got := f.Partition(0).countMatching(f.subscribe("latest", "a.**", "a.b.*", "a.c.*").selectors, 0, 1); got != 1 {
-		t.Errorf("got %d events, want 1", got)
 	}
 }

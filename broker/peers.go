@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/broker/leaders"
 	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
@@ -53,9 +54,9 @@ var answers = map[uint8]func(b *Broker, ctx context.Context, req []byte) ([]byte
 	MethodFeedChange:        (*Broker).serveFeedChange,
 	MethodRead:              (*Broker).serveRead,
 	MethodPositions:         (*Broker).servePositions,
-	internode.Policies:      servePolicies,
-	internode.Compare:       serveCompare,
-	internode.RemovedEvents: serveRemoved,
+	internode.Policies:      (*Broker).servePolicies,
+	internode.Compare:       (*Broker).serveCompare,
+	internode.RemovedEvents: (*Broker).serveRemoved,
 }
 
 // Methods lists what [Broker.ServeCall] answers.
@@ -119,7 +120,7 @@ func (b *Broker) serveLeader(_ context.Context, req []byte) ([]byte, error) {
 	partition := uint16(r.Uvarint())
 	log := b.logOf(partition)
 	if r.Err() != nil || log == nil {
-		return nil, errNoReplica(partition)
+		return nil, subscriber.NoReplicaError(partition)
 	}
 	leader, _ := log.Leader()
 	return []byte(leader), nil
@@ -186,14 +187,6 @@ func (b *Broker) callLeader(ctx context.Context, partition uint16, method uint8,
 // hadNoEffect reports whether an error means that a request certainly had no effect.
 func hadNoEffect(err error) bool {
 	return errors.Is(err, ErrNotLeader) || errors.Is(err, ErrUnreachable)
-}
-
-func errNotJoined() *protocol.Error {
-	return protocol.NoLeader.Errorf("this node has not joined its cluster yet; retry, or use another node")
-}
-
-func errNoReplica(partition uint16) *protocol.Error {
-	return protocol.NoLeader.Errorf("partition %d has no replica here", partition)
 }
 
 // unavailable returns the error that a client gets when a partition can't be asked.

@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/protocol"
@@ -69,7 +70,7 @@ func TestANewProducerThatSendsAgainFencesTheOldOne(t *testing.T) {
 }
 
 func TestAProducersBatchMayComeAgain(t *testing.T) {
-	p := bare(t)
+	p := newManualFixture(t, time.Now).logs[0].partition
 	e := command.AppendPublishHead(nil, 1, 0, 20)
 	for i := range 20 {
 		e = command.AppendProposal(e, &command.Proposal{Event: protocol.Event{Topic: "a", ID: fmt.Sprint(i)}, Producer: &protocol.Producer{ID: "p", Seq: uint64(i)}})

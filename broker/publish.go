@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
@@ -139,7 +140,7 @@ func (b *Broker) submit(ctx context.Context, list []protocol.Publish, r *request
 // invalid or ephemeral.
 func (b *Broker) prepare(p *pending, publish *protocol.Publish) (r Result, answered bool) {
 	if len(p.request.catalog.Partitions) == 0 {
-		return Result{Index: p.index, Err: errNotJoined()}, true
+		return Result{Index: p.index, Err: subscriber.NotJoinedError()}, true
 	}
 	if err := checkSizes(&publish.Event); err != nil {
 		return Result{Index: p.index, Err: err}, true
@@ -147,7 +148,7 @@ func (b *Broker) prepare(p *pending, publish *protocol.Publish) (r Result, answe
 	p.Proposal = command.Proposal{Event: publish.Event, Named: publish.Event.ID != "", IfMatch: publish.IfMatch, Producer: publish.Producer}
 	p.Event.Offset, p.Event.Epoch, p.Event.Time = 0, 0, 0
 	p.noHistory = publish.NoHistory
-	if err := prepareExtended(b, p, publish.Ack); err != nil {
+	if err := b.prepareExtended(p, publish.Ack); err != nil {
 		return Result{Index: p.index, Err: err}, true
 	}
 	if p.IsRepeatable() && publish.Ack != protocol.AckNone {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -16,13 +18,23 @@ import (
 // stored as a whole or not at all.
 type batcher struct {
 	broker    *Broker
-	partition *Partition
+	partition *replica.Replica
 	log       Log
+	duties
 
 	mu        sync.Mutex // guards what follows
 	waiting   []*submission
 	events    int // that wait
 	proposers int // goroutines that propose what waits, one entry at a time each
+}
+
+// duties is the state of the entries that a leader proposes on its own.
+type duties struct {
+	sendingTime atomic.Bool  // an entry that tells the time is under way
+	restoredAt  atomic.Int64 // when this node last proposed a part of a backup, in nanoseconds since 1970
+	maintaining atomic.Bool  // [Retention.maintain] is running
+	compared    atomic.Pointer[comparison]
+	proposing   chan struct{} // capacity 1: held while the leader decides on a change of policies and proposes it
 }
 
 // submission is one batch of one node.
@@ -140,7 +152,7 @@ func (b *batcher) propose(batch []*submission) {
 	}
 	ctx, cancel := context.WithTimeout(b.broker.running, publishTimeout)
 	defer cancel()
-	result, err := b.broker.proposeHere(ctx, b.partition.id, command.FinishPublish(entry))
+	result, err := b.broker.proposeHere(ctx, b.partition.ID(), command.FinishPublish(entry))
 	results, ok := result.([]command.Result)
 	if err == nil && (!ok || len(results) != events) {
 		err = fmt.Errorf("the partition returned %v", result)
@@ -161,7 +173,7 @@ func (b *batcher) findOriginal(s *command.Result) {
 	if s.Offset != 0 || s.Position == 0 {
 		return
 	}
-	r, err := b.partition.recordAt(s.Position)
+	r, err := b.partition.RecordAt(s.Position)
 	if err != nil || r == nil {
 		*s = command.Result{Duplicate: true} // the answer that a producer gets, too, if the event was stored too long ago
 		return

@@ -11,6 +11,7 @@ import (
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/dedupe"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -219,7 +220,7 @@ func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
 func (q *queue) finish(ctx context.Context, batch []*pending, results []command.Result, unknown error) {
 	var moved []*pending
 	for i, p := range batch {
-		if err := results[i].Err; isMoved(err) {
+		if err := results[i].Err; replica.IsMoved(err) {
 			moved = append(moved, p)
 		} else if err != nil {
 			p.request.noteFailure(p.Event.Topic, err)
@@ -230,7 +231,7 @@ func (q *queue) finish(ctx context.Context, batch []*pending, results []command.
 		return
 	}
 	q.answer(slices.DeleteFunc(slices.Clone(batch), func(p *pending) bool { return slices.Contains(moved, p) }),
-		slices.DeleteFunc(results, func(r command.Result) bool { return isMoved(r.Err) }))
+		slices.DeleteFunc(results, func(r command.Result) bool { return replica.IsMoved(r.Err) }))
 	q.reroute(ctx, moved, unknown)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
@@ -25,7 +26,7 @@ func replicas(t *testing.T, o Options) [2]*fixture {
 		o.Self, o.Dir, wires[i] = fmt.Sprint("n", i), t.TempDir(), &directPeers{}
 		o.Peers = wires[i]
 		b := New(o)
-		log := &memoryLog{partition: b.Partition(0)}
+		log := &memoryLog{partition: b.ensureReplica(0)}
 		b.OpenPartition(0, log)
 		b.SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"n0", "n1"}}})
 		pair[i] = &fixture{Broker: b, t: t, logs: []*memoryLog{log}}
@@ -66,10 +67,7 @@ func (f *fixture) follow(leader *fixture, n int) {
 // forget lets the partition forget a topic, as if it had long been empty.
 func (f *fixture) forget(name string) {
 	f.t.Helper()
-	p := f.logs[0].partition
-	p.mu.RLock()
-	topic := *p.topics.Find(name)
-	p.mu.RUnlock()
+	topic := topicOf(f.logs[0].partition, name)
 	f.propose(command.EncodeForget(1, []command.UnusedTopic{{Name: name, Epoch: topic.Epoch, LastPosition: topic.LastPosition}}))
 }
 
@@ -92,38 +90,17 @@ func (f *fixture) keepOne() {
 	f.SetCatalog(&c)
 }
 
-// bare returns a partition without a broker, and so without housekeeping.
-func bare(t testing.TB) *Partition {
-	c := &catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}}
-	return newPartition(0, t.TempDir(), defaultTailBytes, func() *catalog.Catalog { return c })
-}
-
-// nextSegment ends the growing segment as if it was full, and writes it.
-func (p *Partition) nextSegment() error {
-	if err := p.segments[len(p.segments)-1].Flush(); err != nil {
-		return err
-	}
-	s, err := segment.Create(filepath.Join(p.dir, segment.Name(p.position+1)), p.position+1)
-	if err != nil {
-		return err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.segments = append(p.segments, s)
-	return nil
-}
-
 // cutSegment begins a new segment. The events of the last one are then read from its file.
 func (f *fixture) cutSegment() {
 	f.t.Helper()
 	p := f.logs[0].partition
-	if err := p.nextSegment(); err != nil {
+	if err := p.Probe().CutSegment(); err != nil {
 		f.t.Fatal(err)
 	}
-	p.tail.evict(0)
+	p.Probe().EvictTail()
 }
 
-func snapOf(t *testing.T, p *Partition) *bytes.Buffer {
+func snapOf(t *testing.T, p *replica.Replica) *bytes.Buffer {
 	s, err := p.Snapshot()
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +113,7 @@ func snapOf(t *testing.T, p *Partition) *bytes.Buffer {
 }
 
 // sentBy returns the state of a snapshot and a folder with its files, as a follower receives them.
-func sentBy(t *testing.T, p *Partition) (state *bytes.Buffer, received string) {
+func sentBy(t *testing.T, p *replica.Replica) (state *bytes.Buffer, received string) {
 	t.Helper()
 	s, err := p.Snapshot()
 	if err != nil {
@@ -150,7 +127,7 @@ func sentBy(t *testing.T, p *Partition) (state *bytes.Buffer, received string) {
 }
 
 // copyFiles copies a snapshot's files, but those that retention has removed meanwhile.
-func copyFiles(files []SnapshotFile, dir string) error {
+func copyFiles(files []replica.File, dir string) error {
 	for _, file := range files {
 		text, err := os.ReadFile(file.Path)
 		if os.IsNotExist(err) {
@@ -182,3 +159,11 @@ func flip(t *testing.T, path string, bit int64) {
 		t.Fatal(err)
 	}
 }
+
+// topicOf returns a copy of a replica's topic, nil if it has none of that name.
+func topicOf(p *replica.Replica, name string) *topics.Topic {
+	t, _ := p.Probe().Topic(name)
+	return t
+}
+
+func segmentsOf(p *replica.Replica) []*segment.Segment { return p.Probe().Contents().Segments }

@@ -2,10 +2,12 @@ package broker
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -13,7 +15,7 @@ func TestAFollowerThatRemovesEventsEarlyEndsUpLikeItsLeader(t *testing.T) {
 	for seed := range uint64(20) {
 		leader, random := newFixture(t, 1, protocol.Policy{Pattern: "t0", MaxEvents: 3}), rand.New(rand.NewPCG(seed, 0))
 		follower, _ := newEdge(t, leader)
-		p, applied := follower.Partition(0), 0
+		p, applied := follower.ensureReplica(0), 0
 		for i := range 100 {
 			if topic := fmt.Sprint("t", random.IntN(4)); random.IntN(15) == 0 {
 				_ = leader.DeleteTopic(t.Context(), topic) // it may not exist
@@ -24,22 +26,17 @@ func TestAFollowerThatRemovesEventsEarlyEndsUpLikeItsLeader(t *testing.T) {
 				p.Apply(uint64(applied+1), entries[applied])
 			}
 			RetentionOf(follower.Broker).followRemovals(t.Context(), p)
-			if got, want := retainedUpTo(p, p.end()), retainedUpTo(leader.Partition(0), p.end()); !slices.Equal(got, want) {
+			if got, want := retainedUpTo(p, p.End()), retainedUpTo(leader.ensureReplica(0), p.End()); !slices.Equal(got, want) {
 				t.Fatalf("seed %d, step %d: got positions %v, want %v", seed, i, got, want)
 			}
 		}
 	}
 }
 
-func retainedUpTo(p *Partition, end uint64) (positions []uint64) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	for _, s := range p.segments {
-		for record := range p.retainedRecords(s) {
-			if record.Position <= end {
-				positions = append(positions, record.Position)
-			}
-		}
+func retainedUpTo(p *replica.Replica, end uint64) (positions []uint64) {
+	places, _, _ := p.Places(nil, 0, end, math.MaxInt, func(string) bool { return true })
+	for _, at := range places {
+		positions = append(positions, at.Position)
 	}
 	return positions
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -30,7 +31,7 @@ func RetentionOf(b *Broker) Retention { return Retention{b} }
 
 // comparison records that logged policies equal those of a catalog revision.
 type comparison struct {
-	logged   *loggedPolicies
+	logged   *replica.Policies
 	revision uint64
 }
 
@@ -60,18 +61,18 @@ func (k Retention) Propagate(ctx context.Context, index uint64) error {
 // events again. If retention is held and the catalog cannot be confirmed before ctx ends, it removes nothing.
 func (k Retention) Settle(ctx context.Context, partition uint16) {
 	if p := k.b.replica(partition); p != nil {
-		p.policies.sweep(ctx, k.b.options.Catalog)
-		p.policies.trim(p.now(), p.logTime())
+		p.Sweep(ctx, k.b.options.Catalog)
+		p.Settle()
 	}
 }
 
 // Logged reports whether a replica on this node has policies in its log, which nodes below protocol version 5 cannot read.
 func (k Retention) Logged() bool {
-	return slices.ContainsFunc(k.b.replicas(), func(p *Partition) bool { return p.policies.isLogged() })
+	return slices.ContainsFunc(k.b.replicas(), func(p *replica.Replica) bool { return p.Policies().Sequence() > 0 })
 }
 
 // servePolicies handles a request of Propagate on a partition's leader.
-func servePolicies(b *Broker, ctx context.Context, req []byte) ([]byte, error) {
+func (b *Broker) servePolicies(ctx context.Context, req []byte) ([]byte, error) {
 	r := wire.NewBinaryReader(req)
 	id, index := uint16(r.Uvarint()), r.Uvarint()
 	if r.Err() != nil || b.options.Catalog == nil {
@@ -86,17 +87,17 @@ func servePolicies(b *Broker, ctx context.Context, req []byte) ([]byte, error) {
 	if err := b.options.Catalog.Await(ctx, index); err != nil {
 		return nil, err
 	}
-	u := policyUpdate{Retention: Retention{b}, p: here.partition, log: here.log, patience: backgroundConfirm, force: true}
-	defer here.partition.policies.finish() // limits are exact once the change is acknowledged
+	u := policyUpdate{Retention: Retention{b}, here: here, patience: backgroundConfirm, force: true}
+	defer here.partition.FinishEnforcing() // limits are exact once the change is acknowledged
 	return nil, u.run(ctx)
 }
 
 // beforeProposal brings the logged policies up to date, or suspends them, ahead of any other entry.
-func (k Retention) beforeProposal(ctx context.Context, p *Partition, log Log) error {
+func (k Retention) beforeProposal(ctx context.Context, here *batcher) error {
 	if k.b.options.Catalog == nil {
 		return nil
 	}
-	u := policyUpdate{Retention: k, p: p, log: log, patience: briefConfirm, writing: true}
+	u := policyUpdate{Retention: k, here: here, patience: briefConfirm, writing: true}
 	err := u.run(ctx)
 	if err != nil && !isFinal(err) {
 		return fmt.Errorf("%w: update its policies: %v", ErrNotLeader, err) // the caller's entry was not proposed
@@ -111,8 +112,8 @@ func (k Retention) run() {
 		leased := false
 		for _, p := range k.b.replicas() {
 			leased = leased || k.mayLog(p)
-			if p.end() > 0 && p.policies.busy.CompareAndSwap(false, true) {
-				k.b.spawn(func() { k.maintain(p) })
+			if here := k.b.opened(p.ID()); here != nil && p.End() > 0 && here.maintaining.CompareAndSwap(false, true) {
+				k.b.spawn(func() { k.maintain(here) })
 			}
 		}
 		if leased { // on followers too: the catalog's leader may fail together with the partition's
@@ -123,31 +124,30 @@ func (k Retention) run() {
 	}
 }
 
-func (k Retention) maintain(p *Partition) {
-	defer p.policies.busy.Store(false)
+func (k Retention) maintain(here *batcher) {
+	defer here.maintaining.Store(false)
 	ctx, cancel := context.WithTimeout(k.b.running, backgroundConfirm)
 	defer cancel()
-	if here := k.b.batcherOf(p.id); here != nil && k.b.options.Catalog.Fresh() {
-		u := policyUpdate{Retention: k, p: here.partition, log: here.log, patience: backgroundConfirm}
+	if here.log.IsLeader() && k.b.options.Catalog.Fresh() {
+		u := policyUpdate{Retention: k, here: here, patience: backgroundConfirm}
 		_ = u.run(ctx) // retried at the next tick
 	}
-	if log := k.b.logOf(p.id); log != nil && log.Current() { // a replay may still reach logged policies
-		p.policies.sweep(ctx, k.b.options.Catalog)
-	} else if log != nil && log.Writable() != nil {
+	if p := here.partition; here.log.Current() { // a replay may still reach logged policies
+		p.Sweep(ctx, k.b.options.Catalog)
+	} else if here.log.Writable() != nil {
 		k.followRemovals(ctx, p)
 	}
 }
 
 // mayLog reports whether every replica of a partition can read policies in its log.
-func (k Retention) mayLog(p *Partition) bool {
-	return p.policies.isLogged() || k.b.options.has(internode.LoggedPolicies)
+func (k Retention) mayLog(p *replica.Replica) bool {
+	return p.Policies().Sequence() > 0 || k.b.options.has(internode.LoggedPolicies)
 }
 
 // policyUpdate is one attempt of a leader to bring a partition's logged policies in line with the catalog.
 type policyUpdate struct {
 	Retention
-	p        *Partition
-	log      Log
+	here     *batcher
 	patience time.Duration // for confirming the catalog
 	writing  bool          // another entry follows, so even an empty partition needs policies
 	// force commits an entry even if the policies are equal. That proves this node's leadership, and records the
@@ -157,7 +157,7 @@ type policyUpdate struct {
 }
 
 func (u *policyUpdate) run(ctx context.Context) error {
-	if err := u.log.Established(ctx); err != nil {
+	if err := u.here.log.Established(ctx); err != nil {
 		return err
 	}
 	if u.needsConfirmation() {
@@ -169,20 +169,20 @@ func (u *policyUpdate) run(ctx context.Context) error {
 		return nil
 	}
 	select {
-	case u.p.policies.proposing <- struct{}{}:
-		defer func() { <-u.p.policies.proposing }()
+	case u.here.proposing <- struct{}{}:
+		defer func() { <-u.here.proposing }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	wasHeld := u.p.policies.held()
+	wasHeld := u.here.partition.IsHeld()
 	for entry := u.next(); entry != nil; entry = u.next() {
-		if _, err := u.log.Propose(ctx, entry); err != nil {
+		if _, err := u.here.log.Propose(ctx, entry); err != nil {
 			return err
 		}
 		u.force = false
 	}
-	if !wasHeld && u.p.policies.held() {
-		u.b.options.Log.Warn("retention is suspended until the catalog's quorum confirms the policies", "partition", u.p.id)
+	if !wasHeld && u.here.partition.IsHeld() {
+		u.b.options.Log.Warn("retention is suspended until the catalog's quorum confirms the policies", "partition", u.here.partition.ID())
 	}
 	return nil
 }
@@ -191,31 +191,31 @@ func (u *policyUpdate) run(ctx context.Context) error {
 // The lease is not enough to activate them: Propagate leaves no trace in a log that has never had policies.
 func (u *policyUpdate) needsConfirmation() bool {
 	fresh := u.b.options.Catalog.Fresh()
-	if u.p.policies.logged.Load().active {
+	if u.here.partition.Policies().Active() {
 		return !fresh
 	}
-	return fresh && u.mayLog(u.p) && (u.writing || u.p.end() > 0)
+	return fresh && u.mayLog(u.here.partition) && (u.writing || u.here.partition.End() > 0)
 }
 
 // next returns the entry to propose, or nil if the log needs none.
 func (u *policyUpdate) next() []byte {
-	view, logged := u.b.options.Catalog, u.p.policies.logged.Load()
+	view, logged := u.b.options.Catalog, u.here.partition.Policies()
 	fresh := view.Fresh() // first, so that it holds for the version below
 	current, index := view.Version()
 	_, recoveries := wire.Recoveries(current.ClusterID)
 	revision := uint64(recoveries)<<48 | index // a recovery can shorten the catalog's log
-	c := command.PolicyChange{Sequence: logged.sequence + 1, Revision: logged.revision, Suspended: !fresh || !logged.active && !u.confirmed}
-	last := u.p.policies.compared.Load()
-	known := logged.active && !u.force && last != nil && *last == comparison{logged, revision}
-	if !c.Suspended && !known && (revision >= logged.revision || !logged.active) {
-		edits := logged.list.PolicyEdits(current)
+	c := command.PolicyChange{Sequence: logged.Sequence() + 1, Revision: logged.Revision(), Suspended: !fresh || !logged.Active() && !u.confirmed}
+	last := u.here.compared.Load()
+	known := logged.Active() && !u.force && last != nil && *last == comparison{logged, revision}
+	if !c.Suspended && !known && (revision >= logged.Revision() || !logged.Active()) {
+		edits := logged.EditsTo(current)
 		if len(edits) == 0 {
-			u.p.policies.compared.Store(&comparison{logged, revision})
+			u.here.compared.Store(&comparison{logged, revision})
 		}
 		c.Revision, c.Edits = revision, editsOfOneEntry(edits)
 		c.Suspended = len(c.Edits) < len(edits)
 	}
-	if len(c.Edits) == 0 && c.Suspended != logged.active && (!u.force || logged.sequence == 0) {
+	if len(c.Edits) == 0 && c.Suspended != logged.Active() && (!u.force || logged.Sequence() == 0) {
 		return nil
 	}
 	return c.Encode()

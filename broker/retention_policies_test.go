@@ -14,6 +14,7 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -61,7 +62,7 @@ func (l *laggingCatalog) deliver() {
 type viewFixture struct {
 	*fixture
 	source *laggingCatalog
-	p      *Partition
+	p      *replica.Replica
 }
 
 func newViewFixture(t *testing.T, logsPolicies bool) *viewFixture {
@@ -73,7 +74,7 @@ func newViewFixture(t *testing.T, logsPolicies bool) *viewFixture {
 	}
 	b := New(Options{Self: "self", Dir: t.TempDir(), Catalog: view, LogsPolicies: func() bool { return logsPolicies }})
 	t.Cleanup(b.Close)
-	log := &memoryLog{partition: b.Partition(0)}
+	log := &memoryLog{partition: b.ensureReplica(0)}
 	b.OpenPartition(0, log)
 	return &viewFixture{&fixture{Broker: b, t: t, logs: []*memoryLog{log}}, source, log.partition}
 }
@@ -117,7 +118,7 @@ func (f *viewFixture) replay(leader *viewFixture) {
 
 func (f *viewFixture) wantFirst(topic string, want uint64) {
 	f.t.Helper()
-	if got := f.p.list(topicsQuery{Name: topic, Limit: 1})[0].FirstOffset; got != want {
+	if got := f.p.List(topic, "", "", 1)[0].FirstOffset; got != want {
 		f.t.Errorf("%s: got first offset %d, want %d", topic, got, want)
 	}
 }
@@ -145,11 +146,11 @@ func TestReplicasRetainTheSameEventsWhateverTheirCatalog(t *testing.T) {
 				}
 			}
 			RetentionOf(leader.Broker).Settle(t.Context(), 0)
-			want := leader.p.list(topicsQuery{Limit: 10})
+			want := leader.p.List("", "", "", 10)
 			for _, f := range []*viewFixture{replayed, restored} {
 				f.replay(leader)
 				RetentionOf(f.Broker).Settle(t.Context(), 0)
-				if got := f.p.list(topicsQuery{Limit: 10}); !reflect.DeepEqual(got, want) {
+				if got := f.p.List("", "", "", 10); !reflect.DeepEqual(got, want) {
 					t.Errorf("seed %d: got %+v, want %+v", seed, got, want)
 				}
 			}
@@ -207,7 +208,7 @@ func TestEventsExpireInAMixedClusterWithoutNewEntries(t *testing.T) {
 		f.put(protocol.Policy{Pattern: "a", MaxAge: "5s"})
 		f.add("a", 3)
 		time.Sleep(6 * time.Second)
-		if f.wantFirst("a", 4); f.p.policies.isLogged() {
+		if f.wantFirst("a", 4); f.p.Policies().Sequence() > 0 {
 			t.Error("the log has policies, which released nodes cannot read")
 		}
 	})
@@ -236,7 +237,7 @@ func TestPoliciesThatNeedSeveralEntriesApplyTogether(t *testing.T) {
 		}
 		f.change(catalog.DeletePolicy{Pattern: "a.x"})
 		time.Sleep(time.Second)
-		if f.wantFirst("a.x", 3); f.p.policies.held() {
+		if f.wantFirst("a.x", 3); f.p.IsHeld() {
 			t.Error("retention is still held")
 		}
 	})

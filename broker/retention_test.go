@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -22,12 +23,12 @@ func TestCompactionKeepsWhatIsRetained(t *testing.T) {
 	f.cutSegment()
 	f.fill(5)
 	p := f.logs[0].partition
-	before := p.segments[0].Size
-	old := p.segments[0].Path
-	if err := p.tidySegments(); err != nil {
+	before := segmentsOf(p)[0].Size
+	old := segmentsOf(p)[0].Path
+	if err := p.Probe().Tidy(); err != nil {
 		t.Fatal(err)
 	}
-	if s := p.segments[0]; !s.Sparse() || s.Size*compactBelow > before || s.Live != 20 {
+	if s := segmentsOf(p)[0]; !s.Sparse() || s.Size*replica.CompactBelow > before || s.Live != 20 {
 		t.Fatalf("got %d of %d bytes, %d events, sparse %v; want less than a quarter with 20", s.Size, before, s.Live, s.Sparse())
 	}
 	if _, err := os.Stat(old); err != nil {
@@ -76,19 +77,19 @@ func TestSegmentsThatReplicasCompactDifferentlyHaveDifferentNames(t *testing.T) 
 	pair[0].propose(command.EncodeDelete(time.Now().UnixNano(), "a"))
 	pair[1].follow(pair[0], 4)
 	pair[1].keepOne()
-	pair[1].logs[0].partition.trimAll(time.Now(), time.Now())
+	pair[1].logs[0].partition.Probe().Trim(time.Now(), time.Now())
 	var texts, names []string
 	for _, f := range pair {
 		f.cutSegment()
 		p := f.logs[0].partition
-		if err := p.tidySegments(); err != nil {
+		if err := p.Probe().Tidy(); err != nil {
 			t.Fatal(err)
 		}
-		text, err := os.ReadFile(p.segments[0].Path)
-		if err != nil || !p.segments[0].Sparse() {
+		text, err := os.ReadFile(segmentsOf(p)[0].Path)
+		if err != nil || !segmentsOf(p)[0].Sparse() {
 			t.Fatalf("not compacted: %v", err)
 		}
-		texts, names = append(texts, string(text)), append(names, filepath.Base(p.segments[0].Path))
+		texts, names = append(texts, string(text)), append(names, filepath.Base(segmentsOf(p)[0].Path))
 	}
 	if texts[0] == texts[1] || names[0] == names[1] {
 		t.Errorf("%q differ: %v; want different names", names, texts[0] != texts[1])
@@ -103,11 +104,11 @@ func TestATopicThatIsEmptyForAnHourIsForgotten(t *testing.T) {
 	p := f.logs[0].partition
 	at := time.Now()
 	for _, later := range []time.Duration{2 * time.Second, time.Minute, time.Hour, 2 * time.Hour} {
-		p.trimAll(at.Add(min(later, time.Hour)), at.Add(min(later, time.Hour)))
+		p.Probe().Trim(at.Add(min(later, time.Hour)), at.Add(min(later, time.Hour)))
 		f.forgetUnused(p, at.Add(later))
 	}
-	if p.topics.Find("short") != nil || p.topics.Find("long") == nil {
-		t.Fatalf("%d topics are left, want long alone", p.topics.Len())
+	if topicOf(p, "short") != nil || topicOf(p, "long") == nil {
+		t.Fatalf("%d topics are left, want long alone", p.Probe().Contents().Topics)
 	}
 	f.want(f.subscribe(cursor, "short"), "gap short 1-1 expired")
 	again := f.publish("short", "2")
@@ -124,29 +125,12 @@ func TestAReaderFromBeforeAllTombstonesIsToldOfAGap(t *testing.T) {
 	cursor := f.subscribe("earliest", "a", "b").Cursor()
 	p := f.logs[0].partition
 	f.forgetForGood("a")
-	if p.tombstones.ByName["a"] != nil || p.forgotten == 0 {
+	if _, remembered := p.Probe().Topic("a"); remembered {
 		t.Fatalf("a is remembered still")
 	}
 	f.publish("a", "2")
 	f.want(f.subscribe(cursor, "a"), "gap a 0-0 epoch_changed", "2")
 	f.want(f.subscribe("earliest", "a"), "2")
-}
-
-func TestARestoreBetweenTwoStepsOfRetentionIsHarmless(t *testing.T) {
-	f := newManualFixture(t, time.Now)
-	p := f.logs[0].partition
-	for i := range 10 {
-		f.publish("a", fmt.Sprint(i))
-	}
-	state := snapOf(t, p)
-	p.trimChanged(time.Now().UnixNano())
-	due := p.dueAges(time.Now().Add(48 * time.Hour))
-	if err := p.Restore(state, ""); err != nil { // InstallSnapshot
-		t.Fatal(err)
-	}
-	for age := range due { // must not panic
-		p.trimAge(age, time.Now().UnixNano(), time.Now().UnixNano())
-	}
 }
 
 func TestARestartKeepsWhatIsRetained(t *testing.T) {
@@ -166,7 +150,7 @@ func TestARestartKeepsWhatIsRetained(t *testing.T) {
 	cat := &catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}, Policies: []protocol.Policy{{Pattern: "x", MaxEvents: 2}}}
 	f.SetCatalog(cat)
 	f.propose(command.EncodeDelete(time.Now().UnixNano(), "y"))
-	p.trimAll(time.Now(), time.Now())
+	p.Probe().Trim(time.Now(), time.Now())
 	f.want(f.subscribe("earliest", "x"), "2", "3")
 	n := len(f.logs[0].entries)
 	if err := p.Restore(state, ""); err != nil {
@@ -192,7 +176,7 @@ func TestRetentionAfterASnapshotIsAGapAfterRestart(t *testing.T) {
 	}
 	state := snapOf(t, p)
 	f.SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}, Policies: []protocol.Policy{{Pattern: "a", MaxEvents: 2}}})
-	p.trimAll(time.Now(), time.Now()) // removes the first segment
+	p.Probe().Trim(time.Now(), time.Now()) // removes the first segment
 	f.SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}})
 	if err := p.Restore(state, ""); err != nil {
 		t.Fatal(err)
@@ -229,7 +213,7 @@ func TestWhatRetentionTookBeforeACrashIsAGapForAPattern(t *testing.T) {
 	state, entries := snapOf(t, p), len(f.logs[0].entries)
 	f.publish("b.x", "x2")
 	f.keepOne()
-	p.trimAll(time.Now(), time.Now()) // removes the segment that the snapshot names
+	p.Probe().Trim(time.Now(), time.Now()) // removes the segment that the snapshot names
 	if err := p.Restore(state, ""); err != nil {
 		t.Fatal(err)
 	}

@@ -1,9 +1,10 @@
 package broker
 
 import (
-	"fmt"
 	"testing"
 	"time"
+
+	"github.com/pushd/pushd/broker/internal/replica"
 )
 
 // BenchmarkScaleForget creates a million topics, lets them expire, and advances the clock until they are forgotten.
@@ -22,24 +23,10 @@ func BenchmarkScaleForget(b *testing.B) {
 	creating := phase("created", func() { f.store(n, n, "job.%d") })
 	f.cutSegment()
 	phase("expired", func() { f.pass(time.Minute) })
-	forgetting := phase("forgotten", func() { f.forgetUnused(f.p, f.now.Add(forgetEmpty)) })
-	if left := f.p.topics.Len(); left > 0 {
+	forgetting := phase("forgotten", func() { f.forgetUnused(f.p, f.now.Add(replica.ForgetEmpty)) })
+	if left := f.p.Probe().Contents().Topics; left > 0 {
 		b.Fatalf("%d topics are left", left)
 	}
 	b.ReportMetric(n/forgetting, "forgotten/s")
 	b.ReportMetric(forgetting/creating, "forget/create")
-}
-
-// BenchmarkPlanNewest finds the newest event for a subscriber that has read the one before it, beside 10,000 other topics.
-func BenchmarkPlanNewest(b *testing.B) {
-	const n = 10_000
-	f := newSteppedFixture(b)
-	f.store(2*n, n, "user.%d")
-	q := &readQuery{after: n, limit: 100, topic: fmt.Sprint("user.", n-1), topics: seenOffset(1)}
-	b.ReportAllocs()
-	for b.Loop() {
-		if len(f.p.plan(q).records) != 1 {
-			b.Fatal("the event was not found")
-		}
-	}
 }

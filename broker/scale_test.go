@@ -2,8 +2,6 @@ package broker
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"reflect"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -11,6 +9,7 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
 )
@@ -21,7 +20,7 @@ var shortJobs = protocol.Policy{Pattern: "job.*", MaxAge: "5s"}
 func (f *fixture) wantAtOnce(s *Subscription, want ...string) {
 	f.t.Helper()
 	if b, err := s.Poll(f.t.Context(), 10); err != nil || !b.UpToDate || !slices.Equal(textsOf(b), want) {
-		f.t.Errorf("%v: got %.20q, up to date %v, %v; want %q", s.selectors, textsOf(b), b.UpToDate, err, want)
+		f.t.Errorf("%v: got %.20q, up to date %v, %v; want %q", s.Selectors(), textsOf(b), b.UpToDate, err, want)
 	}
 }
 
@@ -33,26 +32,26 @@ func TestQuietSubscribersSkipOtherEvents(t *testing.T) {
 	for _, selectors := range reads {
 		subscribers = append(subscribers, f.subscribe("latest", selectors...))
 	}
-	after := f.p.end()
+	after := f.p.End()
 	for _, data := range []string{"1", "2"} {
-		f.store(scanRecords+1, 5000, "user.n%d.typing")
+		f.store(replica.ScanRecords+1, 5000, "user.n%d.typing")
 		f.publish("user.7.inbox", data)
 	}
 	for _, s := range subscribers {
 		f.wantAtOnce(s, "1", "2")
 		matched := 0
-		places, _, reached := PlacesOf(f.p, s.selectors, after, f.p.end(), 10, func(topic string) bool {
+		places, _, reached := f.p.Places(s.Selectors(), after, f.p.End(), 10, func(topic string) bool {
 			matched++
 			return topic == "user.7.inbox"
 		})
-		if len(places) != 2 || reached != f.p.end() || matched > 2*densitySample {
-			t.Errorf("consumer of %v: got %v up to %d after matching %d topics, want 2 events up to the end", s.selectors, places, reached, matched)
+		if len(places) != 2 || reached != f.p.End() || matched > 2*replica.DensitySample {
+			t.Errorf("consumer of %v: got %v up to %d after matching %d topics, want 2 events up to the end", s.Selectors(), places, reached, matched)
 		}
 	}
 }
 
 func TestExpiredTopicsArePackedAndThenForgotten(t *testing.T) {
-	const n = 4 * topics.MaxTombstones
+	const n, plainState = 4 * topics.MaxTombstones, 2
 	f := newSteppedFixture(t, shortJobs)
 	unrelated := [][]string{{"inbox.ann"}, {"inbox.ann", "inbox.bob"}, {"inbox.*"}, {"job.*.log"}}
 	cursors := map[string]string{}
@@ -73,17 +72,19 @@ func TestExpiredTopicsArePackedAndThenForgotten(t *testing.T) {
 	f.wantAtOnce(f.subscribe("earliest", "job.*"))
 	f.wantAtOnce(f.subscribe("-1", "**"), "x")
 
-	if f.forgetUnused(f.p, f.now.Add(forgetEmpty-time.Minute)); f.p.topics.Len() != n+1 {
-		t.Fatalf("got %d topics before their time is up, want all", f.p.topics.Len())
+	if f.forgetUnused(f.p, f.now.Add(replica.ForgetEmpty-time.Minute)); f.p.Probe().Contents().Topics != n+1 {
+		t.Fatalf("got %d topics before their time is up, want all", f.p.Probe().Contents().Topics)
 	}
-	if f.forgetUnused(f.p, f.now.Add(forgetEmpty)); f.p.topics.Len() != 1 {
-		t.Fatalf("one round left %d topics, want 1", f.p.topics.Len())
+	if f.forgetUnused(f.p, f.now.Add(replica.ForgetEmpty)); f.p.Probe().Contents().Topics != 1 {
+		t.Fatalf("one round left %d topics, want 1", f.p.Probe().Contents().Topics)
 	}
-	storeForgotten(f.p, &Options{Applications: func() bool { return false }})
+	f.options.Applications = func() bool { return false }
+	f.p.Tend(f.now)
 	mixed := snapOf(t, f.p)
-	storeForgotten(f.p, &Options{})
-	if err := f.p.Restore(snapOf(t, f.p), ""); err != nil || mixed.Bytes()[0] != stateVersion {
-		t.Fatalf("got %v and version %d in a mixed cluster, want version %d", err, mixed.Bytes()[0], stateVersion)
+	f.options.Applications = nil
+	f.p.Tend(f.now)
+	if err := f.p.Restore(snapOf(t, f.p), ""); err != nil || mixed.Bytes()[0] != plainState {
+		t.Fatalf("got %v and version %d in a mixed cluster, want version %d", err, mixed.Bytes()[0], plainState)
 	}
 	for _, selectors := range unrelated {
 		f.wantAtOnce(resume(selectors...))
@@ -100,9 +101,9 @@ func TestExpiredTopicsArePackedAndThenForgotten(t *testing.T) {
 
 func TestAReadOfHistoryBeginsAfterTheExpiredTopics(t *testing.T) {
 	f := newSteppedFixture(t, shortJobs)
-	f.store(2*scanRecords, 2*scanRecords, "job.%d")
+	f.store(2*replica.ScanRecords, 2*replica.ScanRecords, "job.%d")
 	f.pass(time.Minute)
-	f.store(2*maxMergeCost, 2*maxMergeCost, "job.new%d")
+	f.store(2*replica.MaxMergeCost, 2*replica.MaxMergeCost, "job.new%d")
 	if got := eventsOf(t, f.subscribe("earliest", "job.*"), 10); len(got) != 10 || got[0].Topic != "job.new0" {
 		t.Errorf("got %v, want the first 10 retained events", got)
 	}
@@ -154,61 +155,21 @@ func TestADeletionIsAGapAfterManyLaterDeletions(t *testing.T) {
 }
 
 func (f *steppedFixture) logPolicy(policy protocol.Policy) {
-	c := command.PolicyChange{Sequence: f.p.policies.logged.Load().sequence + 1, Edits: []catalog.PolicyEdit{{Policy: policy}}}
+	c := command.PolicyChange{Sequence: f.p.Policies().Sequence() + 1, Edits: []catalog.PolicyEdit{{Policy: policy}}}
 	f.p.Apply(0, c.Encode())
-}
-
-func TestApplyLeavesAWidePolicyChangeToTheBackground(t *testing.T) {
-	const n = 10 * enforceChunk
-	f := newSteppedFixture(t)
-	f.store(2*n, n, "t.%d")
-	f.logPolicy(protocol.Policy{Pattern: "**", MaxEvents: 1})
-	if removed := 2*n - f.p.segments[0].Live; removed > enforceChunk {
-		t.Errorf("Apply trimmed %d topics, want at most %d", removed, enforceChunk)
-	}
-	if f.pass(0); f.p.segments[0].Live != n {
-		t.Errorf("got %d events, want %d", f.p.segments[0].Live, n)
-	}
-}
-
-func TestDeferredEnforcementRetainsTheSameEvents(t *testing.T) {
-	const n = 3 * enforceChunk
-	for seed := range uint64(4) {
-		run := func(eager bool) []protocol.TopicInfo {
-			f, chance := newSteppedFixture(t), rand.New(rand.NewPCG(seed, 9))
-			for step := range 24 {
-				f.logPolicy(protocol.Policy{
-					Pattern: []string{"**", "a.*", "b.*", "a.99", "a.5", "b.12"}[chance.IntN(6)], MaxAge: []string{"", "", "4s"}[chance.IntN(3)],
-					MaxEvents: chance.Uint64N(9), MaxBytes: 100 * chance.Uint64N(4),
-				})
-				if eager {
-					f.p.policies.trim(f.now, f.p.logTime())
-				} else if step == 21 && f.p.Restore(snapOf(t, f.p), "") != nil {
-					t.Fatal("cannot restore")
-				}
-				f.now = f.now.Add(time.Second)
-				f.store(chance.IntN(2*n), n, []string{"a.%d", "b.%d"}[chance.IntN(2)])
-			}
-			f.p.policies.trim(f.now, f.p.logTime())
-			return f.p.list(topicsQuery{Limit: 2 * n})
-		}
-		if !reflect.DeepEqual(run(true), run(false)) {
-			t.Errorf("seed %d: the replicas differ", seed)
-		}
-	}
 }
 
 func TestANarrowPolicyChangeVisitsOnlyItsTopics(t *testing.T) {
 	f := newSteppedFixture(t)
 	f.logPolicy(shortJobs)
-	f.store(2*enforceChunk, 2*enforceChunk, "t.%d")
+	f.store(2*replica.EnforceChunk, 2*replica.EnforceChunk, "t.%d")
 	f.pass(0)
 	f.store(3, 3, "job.%d")
 	f.store(3, 3, "new.%d")
-	cached := f.p.topics.Find("t.0").Limits
+	cached := topicOf(f.p, "t.0").Limits
 	f.logPolicy(protocol.Policy{Pattern: "new.*", MaxAge: "5s"})
 	f.logPolicy(protocol.Policy{Pattern: "job.1", MaxAge: "1h"})
-	if f.pass(time.Minute); f.p.topics.Find("t.0").Limits != cached {
+	if f.pass(time.Minute); topicOf(f.p, "t.0").Limits != cached {
 		t.Error("the limits of an unaffected topic were looked up again")
 	}
 	if got := eventsOf(t, f.subscribe("earliest", "job.*", "new.*"), 10); len(got) != 1 || got[0].Topic != "job.1" {

@@ -35,8 +35,8 @@ func TestASnapshotHasTheTopicsAsTheyWere(t *testing.T) {
 	if err := p.Restore(&state, ""); err != nil {
 		t.Fatal(err)
 	}
-	if a, b := p.topics.Find("a"), p.topics.Find("b"); a.Last != 1 || b.Exists() || p.topics.Find("c") != nil {
-		t.Errorf("got a up to %d, b exists: %v, c: %v; want a up to 1, b deleted, no c", a.Last, b.Exists(), p.topics.Find("c"))
+	if a, b := topicOf(p, "a"), topicOf(p, "b"); a.Last != 1 || b.Exists() || topicOf(p, "c") != nil {
+		t.Errorf("got a up to %d, b exists: %v, c: %v; want a up to 1, b deleted, no c", a.Last, b.Exists(), topicOf(p, "c"))
 	}
 }
 
@@ -65,14 +65,14 @@ func TestARestartWithIndexFilesGivesTheSame(t *testing.T) {
 		f.cutSegment()
 	}
 	p := f.logs[0].partition
-	if err := p.tidySegments(); err != nil {
+	if err := p.Probe().Tidy(); err != nil {
 		t.Fatal(err)
 	}
 	want := f.take(120, "earliest", "**")
 	if err := p.Restore(snapOf(t, p), ""); err != nil {
 		t.Fatal(err)
 	}
-	for i, s := range p.segments {
+	for i, s := range segmentsOf(p) {
 		if !s.Sealed() || s.Live != 40 {
 			t.Errorf("segment %d: sealed %v, %d live, want true and 40", i, s.Sealed(), s.Live)
 		}
@@ -92,7 +92,7 @@ func TestASnapshotWithoutASegmentComesToAReplicaThatHasAPartOfIt(t *testing.T) {
 	pair[0].fill(1)
 	state := snapOf(t, from)
 	dir := t.TempDir() // with all but the first segment, which retention took
-	last := from.segments[len(from.segments)-1]
+	last := segmentsOf(from)[len(segmentsOf(from))-1]
 	text, err := os.ReadFile(last.Path)
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, filepath.Base(last.Path)), text, 0o600)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/matching"
 	"github.com/pushd/pushd/protocol"
 )
@@ -60,13 +61,11 @@ func (a *accountant) readPage(chance *rand.Rand) (upToDate bool) {
 	return b.UpToDate
 }
 
-func (f *fixture) rewriteSegments(p *Partition) {
-	f.check(p.tidySegments())
-	p.files.Lock()
-	defer p.files.Unlock()
-	for _, s := range p.sealedSegments() {
-		f.check(p.compact(s))
-	}
+func (f *fixture) rewriteSegments(p *replica.Replica) { f.check(p.Probe().Rewrite()) }
+
+type topicEpoch struct {
+	topic string
+	epoch uint64
 }
 
 func TestAnOffsetOfADeletedEpochHidesNoGapOfTheNext(t *testing.T) {
@@ -82,7 +81,7 @@ func TestAnOffsetOfADeletedEpochHidesNoGapOfTheNext(t *testing.T) {
 		}
 		f.prepareSplit()
 		f.publish("a", "kept")
-		f.rewriteSegments(f.Partition(0))
+		f.rewriteSegments(f.ensureReplica(0))
 		for _, node := range []*fixture{f, edge} {
 			want := []string{"gap a 1-2 expired", "b", "b", "kept"}
 			if got, _ := node.poll(cursor, 1, "a", "b"); !slices.Equal(got, want) {
@@ -100,7 +99,7 @@ func TestTheCursorOfAnEventPassesNoUnreportedGap(t *testing.T) {
 		f.publish("b", "ends the segment")
 		f.prepareSplit()
 		f.publish("a", "2")
-		f.rewriteSegments(f.Partition(0))
+		f.rewriteSegments(f.ensureReplica(0))
 		f.publish("a", "3")
 		b, err := f.subscribe(cursor, "*").Pull(10)
 		f.check(err)
@@ -116,13 +115,13 @@ func TestTheCursorOfAnEventPassesNoUnreportedGap(t *testing.T) {
 // churn makes one random change, and notes the last offset of each epoch.
 func churn(f *fixture, chance *rand.Rand, last map[topicEpoch]uint64, splits bool) {
 	topic := fmt.Sprintf("%c.%d", 'a'+chance.IntN(3), chance.IntN(1+chance.IntN(30)))
-	p := f.Partition(f.catalog.Load().PartitionOf(topic))
+	p := f.ensureReplica(f.catalog.Load().PartitionOf(topic))
 	info, err := f.Topic(context.Background(), topic)
 	switch n := chance.IntN(100); {
 	case n < 1 && splits:
 		f.splitTo(len(f.logs) + 1)
 	case n < 2:
-		endActiveSegment(p)
+		p.Probe().EndSegment()
 	case n < 4:
 		f.rewriteSegments(p)
 	case n < 5:
@@ -134,10 +133,8 @@ func churn(f *fixture, chance *rand.Rand, last map[topicEpoch]uint64, splits boo
 	case n < 15 && err == nil:
 		f.check(f.DeleteTopic(context.Background(), topic))
 	case n < 40 && err == nil && info.Events == 0:
-		p.mu.RLock()
-		unused := command.UnusedTopic{Name: topic, Epoch: info.Epoch, LastPosition: p.topics.Lookup(topic).LastPosition}
-		p.mu.RUnlock()
-		f.proposeOptional(p.id, command.EncodeForget(time.Now().UnixNano(), []command.UnusedTopic{unused}))
+		unused := command.UnusedTopic{Name: topic, Epoch: info.Epoch, LastPosition: topicOf(p, topic).LastPosition}
+		f.proposeOptional(p.ID(), command.EncodeForget(time.Now().UnixNano(), []command.UnusedTopic{unused}))
 	default:
 		e := f.publish(topic, "x")
 		last[topicEpoch{topic, e.Epoch}] = e.Offset

@@ -6,15 +6,17 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/protocol"
 )
 
 // followSplits restarts the feeds of the partitions that a new catalog has split, and wakes their subscribers.
-func followSplits(b *Broker, was, current *catalog.Catalog) {
+func (b *Broker) followSplits(was, current *catalog.Catalog) {
 	for _, s := range current.Splits[min(len(was.Splits), len(current.Splits)):] {
 		b.splitAt.Store(time.Now().UnixNano())
 		b.feeds.Restart(current.Routing().Parent(s.Child))
-		b.spawn(func() { b.readers.wakePartition(current, s.Child) })
+		b.spawn(func() { b.hub.WakePartition(s.Child) })
 	}
 }
 
@@ -24,28 +26,24 @@ func routed[T any](ctx context.Context, attempt func() (T, error)) (T, error) {
 	defer cancel()
 	for {
 		result, err := attempt()
-		if !isMoved(err) {
+		if !replica.IsMoved(err) {
 			return result, err
 		}
 		if !Pause(ctx, retryPause) {
-			return result, errStaleRouting()
+			return result, subscriber.StaleRoutingError()
 		}
 	}
 }
 
-func errStaleRouting() *protocol.Error {
-	return protocol.NoLeader.Errorf("a partition was split and this node has not received the new routing table; retry, or use another node")
-}
-
 // listAgreed lists a replica's topics, unless it has others than the query's routing table expects.
-func listAgreed(p *Partition, q topicsQuery) ([]protocol.TopicInfo, error) {
-	expected := catalog.Routing{Base: p.catalog().Routing().Base, Splits: q.Splits}.Shard(p.id)
-	before := shardOf(p)
-	list := p.list(q)
-	if after := shardOf(p); q.Name != "" && after.Owns(q.Name) || before == expected && after == expected {
+func (b *Broker) listAgreed(p *replica.Replica, q topicsQuery) ([]protocol.TopicInfo, error) {
+	expected := catalog.Routing{Base: b.catalog.Load().Routing().Base, Splits: q.Splits}.Shard(p.ID())
+	before := p.Shard()
+	list := q.list(p)
+	if after := p.Shard(); q.Name != "" && after.Owns(q.Name) || before == expected && after == expected {
 		return list, nil
 	}
-	return nil, errMoved(p.id)
+	return nil, replica.MovedError(p.ID())
 }
 
 // routedBy returns the generation of the routing table that chose the publish's queue.
@@ -78,7 +76,7 @@ func (q *queue) reroute(ctx context.Context, batch []*pending, unknown error) {
 	b := q.broker
 	for b.catalog.Load().PartitionOf(batch[0].Event.Topic) == q.partition {
 		if !Pause(ctx, splitPoll) {
-			q.refuse(batch, q.refusal(errStaleRouting(), unknown))
+			q.refuse(batch, q.refusal(subscriber.StaleRoutingError(), unknown))
 			return
 		}
 	}

@@ -19,6 +19,8 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/dedupe"
+	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/broker/matching"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -44,7 +46,7 @@ func (f *fixture) commitSplit() *catalog.Catalog {
 	var state bytes.Buffer
 	f.check(snapshot.Persist(&state))
 	release()
-	log := &memoryLog{partition: f.Partition(split.Child)}
+	log := &memoryLog{partition: f.ensureReplica(split.Child)}
 	f.check(errors.Join(parent.Commit(ctx, split), log.partition.Restore(&state, "")))
 	f.logs = append(f.logs, log)
 	f.OpenPartition(split.Child, log)
@@ -254,25 +256,25 @@ func TestASplitCopiesEventIDsFromBeforeAndAfterItsPreparation(t *testing.T) {
 		var state bytes.Buffer
 		f.check(errors.Join(err, snapshot.Persist(&state)))
 		release()
-		child, other := f.Partition(1), newPartition(1, t.TempDir(), defaultTailBytes, f.catalog.Load)
-		defer other.close()
+		child, other := f.ensureReplica(1), replica.New(replica.Options{ID: 1, Dir: t.TempDir(), Catalog: f.catalog.Load})
+		defer other.Close()
 		want := dedupe.NewIDs()
 		for i := range 20 {
 			if topic := fmt.Sprint("t.", i); (catalog.Shard{Partition: 1, Modulus: 2}).Owns(topic) {
-				seen, _ := f.Partition(0).dedupe.Find(dedupe.EventKey(topic, fmt.Sprint(i)))
+				seen, _ := f.ensureReplica(0).Probe().Contents().IDs.Find(dedupe.EventKey(topic, fmt.Sprint(i)))
 				want.Add(seen)
 			}
 		}
 		for _, c := range []struct {
 			source, dir string
-			p           *Partition
-		}{{"memory", "", child}, {"disk", "", child}, {"another replica", child.dir, other}} {
+			p           *replica.Replica
+		}{{"memory", "", child}, {"disk", "", child}, {"another replica", child.SegmentPath(""), other}} {
 			f.check(c.p.Restore(bytes.NewReader(state.Bytes()), c.dir))
-			if !bytes.Equal(c.p.dedupe.Append(nil), want.Append(nil)) {
+			if !bytes.Equal(c.p.Probe().Contents().IDs.Append(nil), want.Append(nil)) {
 				t.Errorf("restored from %s, the child has other ids than those of its topics", c.source)
 			}
 		}
-		f.check(os.Truncate(filepath.Join(other.dir, idsFile), 100))
+		f.check(os.Truncate(filepath.Join(other.SegmentPath(""), replica.IDsFile), 100))
 		if err := other.Restore(&state, ""); !errors.Is(err, ErrDamaged) {
 			t.Errorf("with a truncated file: got %v, want ErrDamaged", err)
 		}
@@ -287,7 +289,7 @@ func TestSplitsLeaveEachEventIDInOnePartition(t *testing.T) {
 		f.publishIDs(0, 500)
 		stored := uint64(0)
 		for id := range uint16(4) {
-			stored += wire.NewBinaryReader(f.Partition(id).dedupe.Append(nil)).Uvarint()
+			stored += wire.NewBinaryReader(f.ensureReplica(id).Probe().Contents().IDs.Append(nil)).Uvarint()
 			if got := f.Position(id); got != 500 {
 				t.Errorf("partition %d stored %d duplicates", id, got-500)
 			}
@@ -299,7 +301,11 @@ func TestSplitsLeaveEachEventIDInOnePartition(t *testing.T) {
 }
 
 func (f *fixture) publishIDs(from, to int) {
-	for part := range slices.Chunk(indices(to)[from:], 1000) {
+	var all []int
+	for i := from; i < to; i++ {
+		all = append(all, i)
+	}
+	for part := range slices.Chunk(all, 1000) {
 		var list []protocol.Publish
 		for _, i := range part {
 			list = append(list, protocol.Publish{Event: protocol.Event{Topic: fmt.Sprint("t.", i%100), ID: fmt.Sprint(i)}})
@@ -337,12 +343,12 @@ func TestAReplayingParentLeavesSharedFilesAlone(t *testing.T) {
 			f, topic := newFixture(t, 1), movingTopic("a")
 			f.publish(topic, "1")
 			var state bytes.Buffer
-			snapshot, err := f.Partition(0).Snapshot()
+			snapshot, err := f.ensureReplica(0).Snapshot()
 			f.check(errors.Join(err, snapshot.Persist(&state)))
 			f.publish(topic, "2")
 			f.splitTo(2)
-			restarted := newPartition(0, f.Partition(0).dir, defaultTailBytes, f.catalog.Load)
-			defer restarted.close()
+			restarted := replica.New(replica.Options{ID: 0, Dir: f.ensureReplica(0).SegmentPath(""), Catalog: f.catalog.Load})
+			defer restarted.Close()
 			if fromSnapshot {
 				f.check(restarted.Restore(&state, ""))
 			}
@@ -350,7 +356,7 @@ func TestAReplayingParentLeavesSharedFilesAlone(t *testing.T) {
 				restarted.Apply(uint64(i+1), entry)
 				f.want(f.subscribe("earliest", topic), "1", "2")
 			}
-			if shardOf(restarted).Owns(topic) || restarted.topics.Len() != 0 {
+			if restarted.Shard().Owns(topic) || restarted.Probe().Contents().Topics != 0 {
 				t.Errorf("after the replay, the parent still has %s", topic)
 			}
 		})
@@ -369,8 +375,8 @@ func TestAWideCursorFitsAfterASplitTo64Partitions(t *testing.T) {
 		f.check(err)
 		f.splitTo(catalog.MaxPartitions)
 		cursor := f.subscribe(first.Cursor, selectors...).Cursor()
-		if got, _ := f.poll(cursor, 100, selectors...); len(cursor) > maxCursorText || len(got) != 2*len(selectors)-3 {
-			t.Errorf("got %d events from a cursor of %d characters, want %d from at most %d", len(got), len(cursor), 2*len(selectors)-3, maxCursorText)
+		if got, _ := f.poll(cursor, 100, selectors...); len(cursor) > subscriber.MaxCursorText || len(got) != 2*len(selectors)-3 {
+			t.Errorf("got %d events from a cursor of %d characters, want %d from at most %d", len(got), len(cursor), 2*len(selectors)-3, subscriber.MaxCursorText)
 		}
 	})
 }

@@ -17,8 +17,9 @@ type Stats struct {
 
 // Stats returns the current numbers.
 func (b *Broker) Stats() Stats {
-	s := Stats{Damaged: b.damage.found.Load(), Repaired: b.damage.repaired.Load(), Filtered: b.filtered.Load(), BackwardPages: b.backward.Load()}
-	s.DroppedForSubscribers = b.readers.live.dropped.Load()
+	var s Stats
+	s.Damaged, s.Repaired = b.repairs.Counts()
+	s.Filtered, s.BackwardPages, s.DroppedForSubscribers = b.hub.Counts()
 	if peers, ok := b.options.Peers.(interface{ BroadcastsDropped() uint64 }); ok {
 		s.DroppedForPeers = peers.BroadcastsDropped()
 	}

@@ -9,15 +9,8 @@ type Storage struct {
 
 // StorageOf returns the storage of this node's replica of a partition, or the zero value if it has none.
 func StorageOf(b *Broker, partition uint16) (s Storage) {
-	p := b.replica(partition)
-	if p == nil {
-		return s
+	if p := b.replica(partition); p != nil {
+		s.Bytes, s.Shared = p.Size()
 	}
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	for _, file := range p.segments {
-		s.Bytes += file.Size
-	}
-	s.Shared = p.erasure.shared || p.erasure.dividing
 	return s
 }

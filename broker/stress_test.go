@@ -79,7 +79,7 @@ func (f *fixture) keep(over <-chan struct{}) {
 			if err != nil {
 				f.t.Error(err)
 			}
-			log.partition.trimAll(time.Now(), time.Now())
+			log.partition.Probe().Trim(time.Now(), time.Now())
 		}
 	}
 }

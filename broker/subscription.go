@@ -2,10 +2,9 @@ package broker
 
 import (
 	"context"
-	"slices"
-	"sync"
-	"sync/atomic"
+	"unsafe"
 
+	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -19,29 +18,9 @@ type SubscribeOptions struct {
 	Deletions  bool           // report the deletion of a topic as a gap even if no event is lost; the reader is then never Done
 }
 
-// Subscription is one reader. It holds positions in the log, never events.
-//
-// A node may have a million idle subscriptions to one topic each. So a reader of one topic is parked when it has read
-// everything: it then keeps only the fields here. Pull, Arm and Close belong to one goroutine at a time. Any goroutine
-// may call a wake function.
-type Subscription struct {
-	broker    *Broker
-	selectors []protocol.Selector
-	listNode  listNode                  // in the registry, for the first selector; the others' are in state
-	armed     atomic.Pointer[func()]    // the wake function, called once; nil: the reader does not wait
-	live      atomic.Pointer[liveQueue] // nil until the first event that is never stored
-
-	mu        sync.Mutex // guards what follows, up to closed
-	state     *readState // nil: the reader is parked
-	position  uint64     // of a parked reader
-	offset    uint64     // of a parked reader: of the last event that it was given
-	partition uint16     // of a parked reader
-	splits    uint8      // the generation of the routing table that the positions are for
-	closed    bool
-
-	avoidDisk bool // see AvoidDisk
-	options   optionSet
-}
+// Subscription is one reader. It holds positions in the log, never events. Pull, Arm and Close belong to one goroutine at
+// a time. Any goroutine may call a wake function.
+type Subscription subscriber.Subscription
 
 // Item is an event or a gap, as a reader gets it.
 type Item struct {
@@ -59,180 +38,140 @@ type Batch struct {
 	Older    *Older // nil unless the batch comes from [Subscription.Before]
 }
 
+// Boundary is where a backward page ends.
+type Boundary struct {
+	Offset uint64 // exclusive; beyond the topic's last offset it means the newest events
+	Epoch  uint64 // of Offset; 0: any
+}
+
+// Older describes what precedes a backward page.
+type Older struct {
+	Next     Boundary // of the preceding page
+	Retained bool     // there are older events
+	Expired  bool     // there were older events, and none of them is retained
+}
+
+// batchOf converts a batch without copying its items. The pointer conversion compiles only while the two item types agree.
+func batchOf(b subscriber.Batch, err error) (Batch, error) {
+	items := unsafe.Slice((*Item)(unsafe.SliceData(b.Items)), len(b.Items))
+	batch := Batch{Items: items, UpToDate: b.UpToDate, Ended: b.Ended, Cursor: b.Cursor}
+	if o := b.Older; o != nil {
+		batch.Older = &Older{Next: Boundary(o.Next), Retained: o.Retained, Expired: o.Expired}
+	}
+	return batch, err
+}
+
+// Subscribe returns a reader of selectors that begins at start. Errors carry [protocol.BadCursor], or [protocol.NoLeader]
+// before the node has a catalog.
+func (b *Broker) Subscribe(selectors []protocol.Selector, start wire.Start, o SubscribeOptions) (*Subscription, error) {
+	s, err := b.hub.Subscribe(selectors, start, subscriber.Options(o))
+	return (*Subscription)(s), err
+}
+
+// StartCursor returns a text that stands for the reader's cursor until the reader has a position. For a reader that
+// begins at the latest event, it is a signed cursor of the present time: a client that comes back with it needs only
+// the right to read new events. It is "" if the node can't sign yet, since it has no catalog.
+func (b *Broker) StartCursor(selectors []protocol.Selector, start wire.Start) string {
+	return b.hub.StartCursor(selectors, start)
+}
+
+// CursorSalt returns the key that signs cursors. It is not known until the node has joined its cluster.
+func (b *Broker) CursorSalt() (salt wire.Salt, known bool) { return b.hub.CursorSalt() }
+
+func (s *Subscription) inner() *subscriber.Subscription { return (*subscriber.Subscription)(s) }
+
 // Pull returns the events that are there, at most limit stored ones and a page of ephemeral ones. It never waits for
 // events or for the network.
-func (s *Subscription) Pull(limit int) (Batch, error) {
-	b := newPage(limit)
-	r := s.lock()
-	defer s.unlock()
-	if err := r.pull(b); err != nil {
-		return Batch{}, err
-	}
-	return b.Batch, nil
-}
+func (s *Subscription) Pull(limit int) (Batch, error) { return batchOf(s.inner().Pull(limit)) }
 
 // Poll calls Settle and returns the events that are there, at most limit. If a partition is on other nodes, Pull
 // returns only what they have answered already. Poll waits a second for their answers, or until the page is full.
 func (s *Subscription) Poll(ctx context.Context, limit int) (Batch, error) {
-	asking, cancel := context.WithTimeout(ctx, settleTimeout)
-	defer cancel()
-	s.Settle(ctx)
-	s.awaitRecent(asking)
-	for b := newPage(limit); ; s.Settle(asking) {
-		r := s.lock()
-		recent := len(r.lagging()) == 0
-		err := r.pull(b)
-		b.UpToDate = b.UpToDate && (recent || b.Ended)
-		s.unlock()
-		switch {
-		case err != nil:
-			return Batch{}, err
-		case !b.elsewhere || b.full() || asking.Err() != nil:
-			return b.Batch, nil
-		}
-	}
-}
-
-// Cursor returns the reader's cursor.
-func (s *Subscription) Cursor() string {
-	r := s.lock()
-	defer s.unlock()
-	return r.cursorText()
-}
-
-// Begun reports whether the reader has a position. It has none yet while the leader of a partition that it reads is
-// unknown or has not answered.
-func (s *Subscription) Begun() bool {
-	r := s.lock()
-	defer s.unlock()
-	return r.begun
-}
-
-// Cached reports whether the next Pull only reads memory. Otherwise it has to wait for the disk.
-func (s *Subscription) Cached() bool {
-	r := s.lock()
-	defer s.unlock()
-	// Pull resolves a pending start and reads from there, so resolve it first.
-	return !r.begin() || !slices.ContainsFunc(r.cursors, func(c *partitionCursor) bool {
-		p := s.broker.local(c.partition)
-		return p != nil && !p.cached(c.query(1, 0))
-	})
-}
-
-// Selectors returns the topics and patterns that the reader follows. The caller must not change them.
-func (s *Subscription) Selectors() []protocol.Selector { return s.selectors }
-
-// Alone reports whether the reader follows one topic that no other reader on this node names.
-func (s *Subscription) Alone() bool {
-	return s.hasOneTopic() && !s.broker.readers.isNamedByOthers(s)
-}
-
-// Leads reports whether this node has the only replica of every partition that the reader follows. Then it lacks nothing that was
-// acknowledged anywhere.
-func (s *Subscription) Leads() bool {
-	r := s.lock()
-	defer s.unlock()
-	return !cursorRouter{r}.isBlocked() && !slices.ContainsFunc(r.cursors, func(c *partitionCursor) bool { return !s.broker.leaders.HasAllAcked(c.partition) })
-}
-
-// Wake calls the function of Arm, unless it was called before.
-func (s *Subscription) Wake() {
-	if wake := s.armed.Swap(nil); wake != nil {
-		(*wake)()
-	}
+	return batchOf(s.inner().Poll(ctx, limit))
 }
 
 // Next waits until something is there, and returns it.
 func (s *Subscription) Next(ctx context.Context, limit int) (Batch, error) {
-	for {
-		b, err := s.Pull(limit)
-		if err != nil || len(b.Items) > 0 {
-			return b, err
-		}
-		ready := make(chan struct{}, 1)
-		if !s.Arm(func() { ready <- struct{}{} }) {
-			continue
-		}
-		select {
-		case <-ready:
-		case <-ctx.Done():
-			return b, ctx.Err()
-		}
-	}
+	return batchOf(s.inner().Next(ctx, limit))
 }
+
+// Before returns the newest events before a boundary that pass the filter, oldest first, at most limit. The batch's
+// cursor continues at the boundary. The subscription must be to one topic; its position is ignored and does not move.
+// Before waits for the disk and for other nodes. Another epoch is the error [protocol.EventsGone].
+func (s *Subscription) Before(ctx context.Context, at Boundary, limit int) (Batch, error) {
+	return batchOf(s.inner().Before(ctx, subscriber.Boundary(at), limit))
+}
+
+// Settle waits, for a second at most, until this node has every event that the reader must not miss: events that this
+// node has acknowledged, and events before the reader's cursor. A start that is not a cursor requires everything that
+// any node had acknowledged. A poll calls Settle before its first Pull. It does not wait once ctx has ended.
+func (s *Subscription) Settle(ctx context.Context) { s.inner().Settle(ctx) }
+
+// Settled does the same as Settle if there is nothing to wait for. It reports whether that is so.
+func (s *Subscription) Settled() bool { return s.inner().Settled() }
+
+// Arm registers a function, which is called once when something is there. If something is there already, Arm returns
+// false and wake is not called.
+func (s *Subscription) Arm(wake func()) (armed bool) { return s.inner().Arm(wake) }
+
+// Wake calls the function of Arm, unless it was called before.
+func (s *Subscription) Wake() { s.inner().Wake() }
+
+// Cursor returns the reader's cursor.
+func (s *Subscription) Cursor() string { return s.inner().Cursor() }
+
+// Begun reports whether the reader has a position. It has none yet while the leader of a partition that it reads is
+// unknown or has not answered.
+func (s *Subscription) Begun() bool { return s.inner().Begun() }
+
+// Done reports whether every topic that the reader names is deleted, so that the client need not come back. A reader
+// with a pattern is never done.
+func (s *Subscription) Done() bool { return s.inner().Done() }
+
+// Recent reports whether this node had everything that was acknowledged in the reader's partitions a second ago. Only
+// then may a page say that it is up to date. [Subscription.Poll] checks this itself.
+func (s *Subscription) Recent() bool { return s.inner().Recent() }
+
+// Leads reports whether this node has the only replica of every partition that the reader follows. Then it lacks nothing
+// that was acknowledged anywhere.
+func (s *Subscription) Leads() bool { return s.inner().Leads() }
+
+// Alone reports whether the reader follows one topic that no other reader on this node names.
+func (s *Subscription) Alone() bool { return s.inner().Alone() }
+
+// Cached reports whether the next Pull only reads memory. Otherwise it has to wait for the disk.
+func (s *Subscription) Cached() bool { return s.inner().Cached() }
+
+// AvoidDisk sets whether Pull and Poll stop at events that are only on disk, with a batch that is not up to date. Events
+// can leave memory right after [Subscription.Cached], so a caller that must not block needs both. It belongs to the
+// goroutine that pulls.
+func (s *Subscription) AvoidDisk(avoid bool) { s.inner().AvoidDisk(avoid) }
+
+// Selectors returns the topics and patterns that the reader follows. The caller must not change them.
+func (s *Subscription) Selectors() []protocol.Selector { return s.inner().Selectors() }
+
+// SetFilter makes the subscription skip the events that f does not select. Its cursor still moves past them. Call it
+// before the first Pull. The error is [protocol.UpgradePending]. It is a method rather than an option, so that
+// subscriptions without a filter need no memory for it.
+func (s *Subscription) SetFilter(f *protocol.Filter) error { return s.inner().SetFilter(f) }
+
+// Filter returns the subscription's filter, nil if it has none. exhausted means that it has skipped so many events that
+// a poll should return its cursor, even without events.
+func (s *Subscription) Filter() (f *protocol.Filter, exhausted bool) { return s.inner().Filter() }
+
+// HasLive reports whether ephemeral events are waiting to be pulled.
+func (s *Subscription) HasLive() bool { return s.inner().HasLive() }
+
+// InheritLive lets a new subscription continue the ephemeral events of another, which a cursor cannot do. It gets those
+// among unsent, which were pulled from the other, then those that the other has yet to pull, then new ones: each once,
+// and only of its own selectors. The other subscription must still be open, and does not change.
+func (s *Subscription) InheritLive(from *Subscription, unsent []Item) {
+	s.inner().InheritLive(from.inner(), unsafe.Slice((*subscriber.Item)(unsafe.SliceData(unsent)), len(unsent)))
+}
+
+// CountMissedLive counts as dropped the ephemeral events that a long poll's response has no room for: unsent ones that
+// were pulled, and those still queued. The queue does not change, since other subscribers may share it.
+func (s *Subscription) CountMissedLive(unsent int) { s.inner().CountMissedLive(unsent) }
 
 // Close ends the subscription.
-func (s *Subscription) Close() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed {
-		return
-	}
-	s.closed = true
-	s.armed.Store(nil)
-	if s.state != nil {
-		s.state.preparation.cancel()
-		for _, c := range s.state.cursors {
-			c.cancelFetch()
-		}
-	}
-	s.broker.readers.remove(s)
-	s.discardLive()
-	s.broker.feeds.Leave(s)
-}
-
-// lock locks mu and returns the reader's state, which it makes for a parked reader.
-func (s *Subscription) lock() *readState {
-	s.mu.Lock()
-	if s.state == nil {
-		s.unpark()
-	}
-	cursorRouter{s.state}.update()
-	return s.state
-}
-
-func (s *Subscription) unpark() {
-	r := newReadState(s)
-	r.seen[0], r.begun = s.offset, true
-	c := &r.only
-	c.partition, c.position = s.partition, s.position
-	c.follow(append(c.members[:0], 0))
-	r.cursors = append(r.cursors, c)
-	s.state = r
-}
-
-// unlock parks the reader if its whole state is a position in one topic, and unlocks mu.
-func (s *Subscription) unlock() {
-	defer s.mu.Unlock()
-	r := s.state
-	if !s.hasOneTopic() || !r.begun || r.foreign || r.failed != nil || r.filtering != nil || r.isUncertain() {
-		return
-	}
-	c := r.cursors[0]
-	if c.fetch != nil || c.deleted || c.ended || c.limits.any() || c.owed().any() || slices.ContainsFunc(r.removed, isDoubt) {
-		return
-	}
-	s.partition, s.position, s.offset = c.partition, c.position, r.seen[0]
-	s.state = nil
-	r.recycle()
-}
-
-func (s *Subscription) hasOneTopic() bool { return len(s.selectors) == 1 && !s.selectors[0].Pattern() }
-
-// names reports whether one of the selectors is the topic itself, not a pattern.
-func (s *Subscription) names(topic string) bool {
-	return s.namesAny(func(name string) bool { return name == topic })
-}
-
-// namesAny reports whether wanted returns true for a topic that is one of the selectors.
-func (s *Subscription) namesAny(wanted func(topic string) bool) bool {
-	return slices.ContainsFunc(s.selectors, func(sel protocol.Selector) bool { return !sel.Pattern() && wanted(sel.String()) })
-}
-
-// listNodeOf returns the reader's list node for one of its selectors.
-func (s *Subscription) listNodeOf(i int) *listNode {
-	if i == 0 {
-		return &s.listNode
-	}
-	return &s.state.listNodes[i-1] // a reader of several topics is never parked
-}
+func (s *Subscription) Close() { s.inner().Close() }

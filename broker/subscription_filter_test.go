@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -72,7 +74,7 @@ func TestPagesInBothDirectionsReturnExactlyTheMatchingEvents(t *testing.T) {
 func TestABackwardPageCutBySizeKeepsItsNewestEvents(t *testing.T) {
 	f := newFixture(t, 1)
 	for i := range 50 {
-		f.publish("a", strings.Repeat("x", i/44*pullBytes/2))
+		f.publish("a", strings.Repeat("x", i/44*replica.MaxReadBytes/2))
 	}
 	f.publish("a", "next")
 	b, err := f.subscribe("latest", "a").Before(t.Context(), Boundary{Offset: 51}, 100)
@@ -86,7 +88,7 @@ func TestAFilterBoundsItsScanAndMovesTheCursor(t *testing.T) {
 	f := newFixture(t, 1, protocol.Policy{Pattern: "a", MaxEvents: 6})
 	behind := withTypes(t, f.subscribe("latest", "a"), "x")
 	for range 6 {
-		f.publish("a", strings.Repeat("x", maxPullSkips/4))
+		f.publish("a", strings.Repeat("x", subscriber.MaxPullSkips/4))
 	}
 	s := withTypes(t, f.subscribe("earliest", "a"), "x")
 	if b, err := s.Pull(10); err != nil || b.UpToDate || len(b.Items) > 0 {

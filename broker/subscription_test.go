@@ -14,62 +14,6 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-func TestAReaderOfAClosedReplicaLosesNothing(t *testing.T) {
-	f := newFixture(t, 1)
-	s := f.subscribe("earliest", "a")
-	f.publish("a", "1")
-	p := f.logs[0].partition
-	p.close() // as ClosePartition does, while a Pull is under way
-	b, err := s.Pull(10)
-	r := s.lock()
-	defer s.unlock()
-	if position := r.cursors[0].position; err == nil && len(b.Items) == 0 && position != 0 {
-		t.Errorf("the reader moved to %d past an event it was not given", position)
-	}
-}
-
-func TestALiveEventThatIsThereIsNotMissedByArm(t *testing.T) {
-	f := newFixture(t, 1)
-	s := f.subscribe("latest", "a")
-	// the event comes after Arm's first look and before it is armed
-	f.deliverLive([]*Record{{Event: protocol.Event{Topic: "a"}}})
-	if s.Arm(func() {}) {
-		t.Errorf("armed with a live event there")
-	}
-}
-
-func TestBigEventsAreReadInBoundedPieces(t *testing.T) {
-	f := newFixture(t, 1)
-	for range 20 {
-		f.publish("a", strings.Repeat("x", 1<<20))
-	}
-	p := f.logs[0].partition
-	s := f.subscribe("earliest", "a")
-	r := s.lock()
-	defer s.unlock()
-	got, err := p.read(r.cursors[0].query(1000, 0))
-	n := 0
-	for _, e := range got.records {
-		n += len(e.Data)
-	}
-	if err != nil || n > 4<<20 {
-		t.Errorf("one read took %d bytes, %v", n, err)
-	}
-}
-
-func TestReadersOfUnknownTopicsLeakNothing(t *testing.T) {
-	f := newFixture(t, 1)
-	for i := range 100 {
-		s := f.subscribe("latest", fmt.Sprint("nobody", i))
-		s.Arm(func() {})
-		s.Close()
-	}
-	if n := f.logs[0].partition.topics.Len(); n != 0 {
-		t.Errorf("%d topics are remembered", n)
-	}
-	f.readers.wantEmpty(t)
-}
-
 func TestACursorOfManySelectorsLosesNothingWhileTheyCatchUp(t *testing.T) {
 	f := newFixture(t, 1)
 	var topics []string
@@ -139,23 +83,11 @@ func TestPollsComeToAllPartitions(t *testing.T) {
 	t.Errorf("in 50 polls of 10 events the other partition's event never came")
 }
 
-func TestStoppingToWaitForAPositionLeaksNothing(t *testing.T) {
-	p := newFixture(t, 1).logs[0].partition
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	for range 10 {
-		p.AwaitPosition(ctx, 1)
-	}
-	if len(p.waiters) != 0 {
-		t.Errorf("got %d that still wait, want none", len(p.waiters))
-	}
-}
-
 func TestAReplicaThatIsTakenAwayWaitsForHousekeeping(t *testing.T) {
 	f := newFixture(t, 1)
 	f.publish("a", "1")
 	p := f.logs[0].partition
-	p.files.Lock() // as compaction holds it while it writes a file
+	release := p.Probe().HoldFiles() // as compaction holds it while it writes a file
 	done := make(chan struct{})
 	go func() {
 		f.ClosePartition(0)
@@ -164,18 +96,18 @@ func TestAReplicaThatIsTakenAwayWaitsForHousekeeping(t *testing.T) {
 	for range 1000 {
 		runtime.Gosched()
 	}
-	if _, err := os.Stat(p.dir); err != nil {
+	if _, err := os.Stat(p.SegmentPath("")); err != nil {
 		t.Errorf("the folder went while a file was written there: %v", err)
 	}
-	if next := f.Partition(0); next != p {
+	if next := f.ensureReplica(0); next != p {
 		t.Errorf("the next replica got the folder before the last one's files were removed")
 	}
-	p.files.Unlock()
+	release()
 	<-done
-	if _, err := os.Stat(p.dir); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(p.SegmentPath("")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("got %v, want the folder removed", err)
 	}
-	if next := f.Partition(0); next == p {
+	if next := f.ensureReplica(0); next == p {
 		t.Errorf("the next replica got the closed one")
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pushd/pushd/broker/internal/replica"
 )
 
 func TestABurstThatIsOverIsReadFromFileAndNotKeptInMemory(t *testing.T) {
@@ -12,13 +14,11 @@ func TestABurstThatIsOverIsReadFromFileAndNotKeptInMemory(t *testing.T) {
 		for range 100 {
 			f.publish("a", string(make([]byte, 10_000)))
 		}
-		time.Sleep(tailKeep + time.Second)
+		time.Sleep(replica.TailKeep + time.Second)
 		p := f.logs[0].partition
-		p.mu.RLock()
-		kept := p.tail.bytes
-		p.mu.RUnlock()
-		if kept > 2*flushBytes {
-			t.Errorf("%d bytes are in memory, want only what is not yet on file, about %d at most", kept, flushBytes)
+		kept := p.Probe().Contents().TailBytes
+		if kept > 2*replica.FlushBytes {
+			t.Errorf("%d bytes are in memory, want only what is not yet on file, about %d at most", kept, replica.FlushBytes)
 		}
 		if got := f.read(f.subscribe("earliest", "a"), 1000); len(got) != 100 {
 			t.Errorf("got %d events, want 100", len(got))

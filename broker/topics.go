@@ -8,11 +8,13 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/pushd/pushd/broker/command"
-	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
-	"golang.org/x/sync/errgroup"
 )
 
 // topicsQuery is a request to another node: for a list of topics, or to delete one. It is sent as JSON, since it is
@@ -33,7 +35,7 @@ type topicsQuery struct {
 func (b *Broker) Topic(ctx context.Context, name string) (protocol.TopicInfo, error) {
 	current := b.catalog.Load()
 	if len(current.Partitions) == 0 {
-		return protocol.TopicInfo{}, errNotJoined()
+		return protocol.TopicInfo{}, subscriber.NotJoinedError()
 	}
 	list, err := b.listTopics(ctx, topicsQuery{Name: name, Limit: 1})
 	if err != nil {
@@ -55,7 +57,7 @@ func (b *Broker) Topic(ctx context.Context, name string) (protocol.TopicInfo, er
 func (b *Broker) Topics(ctx context.Context, prefix, after string, limit int) (protocol.TopicList, error) {
 	current := b.catalog.Load()
 	if len(current.Partitions) == 0 {
-		return protocol.TopicList{}, errNotJoined()
+		return protocol.TopicList{}, subscriber.NotJoinedError()
 	}
 	limit = min(limit, maxTopicsPage)
 	q := topicsQuery{Prefix: prefix, After: after, Limit: limit + 1}
@@ -72,7 +74,7 @@ func (b *Broker) Topics(ctx context.Context, prefix, after string, limit int) (p
 }
 
 // Readers returns how many readers on this node name a topic.
-func (b *Broker) Readers(topic string) int { return b.readers.naming(topic) }
+func (b *Broker) Readers(topic string) int { return b.hub.Naming(topic) }
 
 // listTopics answers from the replicas here, and asks other nodes for the rest.
 func (b *Broker) listTopics(ctx context.Context, q topicsQuery) ([]protocol.TopicInfo, error) {
@@ -96,7 +98,7 @@ func listRouted(ctx context.Context, b *Broker, q topicsQuery) ([]protocol.Topic
 	var stale error
 	for i, id := range q.Partitions {
 		if p := b.local(id); p != nil {
-			list, err := listAgreed(p, q)
+			list, err := b.listAgreed(p, q)
 			lists[i], stale = list, cmp.Or(stale, err)
 			continue
 		}
@@ -127,8 +129,8 @@ func (b *Broker) askTopics(ctx context.Context, id uint16, q topicsQuery) ([]pro
 		return nil, protocol.Internal.Errorf("list topics: %v", err)
 	}
 	list, err := askReplicas(ctx, b, id, MethodTopics, req, decodeTopics)
-	if err != nil && time.Since(time.Unix(0, b.splitAt.Load())) < splitRetain {
-		return nil, errMoved(id) // the replicas of a new partition may still be opening
+	if err != nil && time.Since(time.Unix(0, b.splitAt.Load())) < splitOpening {
+		return nil, replica.MovedError(id) // the replicas of a new partition may still be opening
 	}
 	if err != nil {
 		return nil, unavailable(err, id)
@@ -152,43 +154,16 @@ func (b *Broker) serveTopics(ctx context.Context, req []byte) ([]byte, error) {
 	}
 	p := b.local(q.Partitions[0])
 	if p == nil {
-		return nil, errNoReplica(q.Partitions[0])
+		return nil, subscriber.NoReplicaError(q.Partitions[0])
 	}
-	if p.awaitBriefly(ctx, q.Required); !p.hasReached(q.Required) {
-		return nil, errNoReplica(q.Partitions[0])
+	if p.AwaitBriefly(ctx, q.Required); !p.HasReached(q.Required) {
+		return nil, subscriber.NoReplicaError(q.Partitions[0])
 	}
-	list, err := listAgreed(p, q)
+	list, err := b.listAgreed(p, q)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(list)
-}
-
-// list describes the topics that a query asks for, in the order of their names.
-func (p *Partition) list(q topicsQuery) []protocol.TopicInfo {
-	if q.Ended != nil {
-		return listEnded(p, q.Ended)
-	}
-	list := []protocol.TopicInfo{}
-	add := func(t *topics.Topic) bool {
-		if t.Exists() && len(list) < q.Limit {
-			list = append(list, protocol.TopicInfo{
-				Topic: t.Name, Partition: p.id, Epoch: p.epochOf(t), FirstOffset: t.First, LastOffset: t.Last,
-				Events: t.Events(), Bytes: t.Bytes, Ended: t.Ended(),
-			})
-		}
-		return len(list) < q.Limit
-	}
-	if q.Name == "" {
-		p.eachNamed(q.Prefix, q.After, add)
-		return list
-	}
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	if t := p.topics.Find(q.Name); t != nil {
-		add(t)
-	}
-	return list
 }
 
 // EventAt reads one event by its offset, wherever the topic is held.
@@ -232,7 +207,7 @@ func (b *Broker) DeleteTopic(ctx context.Context, topic string) error {
 func deleteRouted(ctx context.Context, b *Broker, topic string) error {
 	current := b.catalog.Load()
 	if len(current.Partitions) == 0 {
-		return errNotJoined()
+		return subscriber.NotJoinedError()
 	}
 	id := current.PartitionOf(topic)
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
@@ -249,4 +224,12 @@ func deleteRouted(ctx context.Context, b *Broker, topic string) error {
 		return unavailable(err, id)
 	}
 	return err
+}
+
+// list describes the topics of a replica that the query asks for.
+func (q *topicsQuery) list(p *replica.Replica) []protocol.TopicInfo {
+	if q.Ended != nil {
+		return listEnded(p, q.Ended)
+	}
+	return p.List(q.Name, q.Prefix, q.After, q.Limit)
 }

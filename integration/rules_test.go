@@ -20,7 +20,6 @@ const (
 	maxFileLines     = 500
 	maxFunctionLines = 60
 	maxDocLines      = 60
-	maxMethods       = 40
 )
 
 // mayImport is the import table of the design: what a package may use of ours.
@@ -30,6 +29,7 @@ var mayImport = map[string][]string{
 	"protocol/input":                nil,
 	"protocol/retention":            {"protocol"},
 	"internal/internode":            nil,
+	"internal/witness":              {"protocol", "protocol/wire", "protocol/client", "integration/oracle"},
 	"protocol/js":                   nil,
 	"raftstore":                     {"raftstore/disk", "raftstore/wal"},
 	"raftstore/wal":                 {"raftstore/disk"},
@@ -40,7 +40,10 @@ var mayImport = map[string][]string{
 	"cluster/peer":                  {"protocol", "protocol/wire"},
 	"cluster/presence":              {"protocol", "protocol/wire", "cluster", "cluster/peer"},
 	"cluster/placement":             nil,
-	"broker":                        {"protocol", "protocol/wire", "broker/catalog", "broker/command", "broker/consumer", "broker/dedupe", "broker/feed", "broker/leaders", "broker/matching", "broker/segment", "broker/topics"},
+	"broker":                        {"protocol", "protocol/wire", "broker/catalog", "broker/command", "broker/consumer", "broker/dedupe", "broker/feed", "broker/leaders", "broker/matching", "broker/segment", "broker/topics", "broker/internal/replica", "broker/internal/subscriber"},
+	"broker/internal/subscriber":    {"protocol", "protocol/wire", "broker/catalog", "broker/command", "broker/consumer", "broker/feed", "broker/leaders", "broker/matching", "broker/segment", "broker/topics", "broker/internal/replica"},
+	"broker/internal/replica":       {"protocol", "protocol/wire", "broker/catalog", "broker/command", "broker/consumer", "broker/dedupe", "broker/feed", "broker/matching", "broker/segment", "broker/topics"},
+	"broker/internal/gaptest":       {"protocol", "protocol/wire", "broker", "broker/catalog", "broker/command"},
 	"broker/catalog":                {"protocol", "protocol/retention", "protocol/wire", "broker/matching"},
 	"broker/command":                {"protocol", "protocol/wire", "broker/catalog", "broker/consumer"},
 	"broker/consumer":               {"protocol", "protocol/wire"},
@@ -105,17 +108,13 @@ var mayImport = map[string][]string{
 var forAll = []string{"protocol/input", "internal/internode"}
 
 // forTests are packages that tests of any package may use.
-var forTests = []string{"edge/internal/edgetest", "edge/pusher", "integration/nemesis", "integration/memnet", "integration/oracle", "integration/tool", "raftstore/disk/memdisk", "cmd/pushd/recovery"}
+var forTests = []string{"internal/witness", "edge/internal/edgetest", "edge/pusher", "integration/nemesis", "integration/memnet", "integration/oracle", "integration/tool", "raftstore/disk/memdisk", "cmd/pushd/recovery"}
 
 // longFunctions may pass the limit, each with its reason.
 var longFunctions = map[string]string{}
 
-// largeTypes have more methods than a type may have. They are yet to be divided,
-// as the edge's event loop was, which had 174.
-var largeTypes = []string{
-	"broker.Broker", "broker.Partition", "broker/webhook.Dispatcher", "cluster.Cluster", "cluster/presence.Presence",
-	"cmd/pushd/node.Node", "raftstore.Group", "raftstore.groupTransport", "raftstore/wal.GroupLog",
-}
+// packageLines limits the source of packages whose parts would otherwise drift back into one.
+var packageLines = map[string]int{"broker": 4000, "broker/internal/subscriber": 4000, "broker/internal/replica": 6500}
 
 // source is one Go file of the repository, parsed.
 type source struct {
@@ -208,27 +207,31 @@ func TestFilesAndFunctionsStayShort(t *testing.T) {
 	}
 }
 
-func TestNoTypeHasTooManyMethods(t *testing.T) {
-	methods := map[string]int{}
+func TestDividedPackagesStaySmall(t *testing.T) {
+	lines := map[string]int{}
 	for _, s := range sources(t) {
-		for _, d := range s.file.Decls {
-			f, ok := d.(*ast.FuncDecl)
-			if !ok || f.Recv == nil || s.test {
-				continue
-			}
-			of := f.Recv.List[0].Type
-			if p, ok := of.(*ast.StarExpr); ok {
-				of = p.X
-			}
-			if name, ok := of.(*ast.Ident); ok {
-				methods[s.dir+"."+name.Name]++
-			}
+		if !s.test {
+			lines[s.dir] += s.fset.Position(s.file.FileEnd).Line
 		}
 	}
-	for name, n := range methods {
-		if n > maxMethods && !slices.Contains(largeTypes, name) {
-			t.Errorf("%s has %d methods, at most %d: give its parts types of their own", name, n, maxMethods)
+	for dir, limit := range packageLines {
+		if n := lines[dir]; n == 0 || n >= limit {
+			t.Errorf("%s has %d lines, want fewer than %d: move a part behind a package boundary", dir, n, limit)
 		}
+	}
+}
+
+func TestOnlyTestsProbeAReplica(t *testing.T) {
+	for _, s := range sources(t) {
+		if s.test || !strings.HasPrefix(s.dir, "broker") {
+			continue
+		}
+		ast.Inspect(s.file, func(n ast.Node) bool {
+			if sel, ok := n.(*ast.SelectorExpr); ok && sel.Sel.Name == "Probe" {
+				t.Errorf("%s:%d uses a replica's probe", s.path, s.fset.Position(n.Pos()).Line)
+			}
+			return true
+		})
 	}
 }
 

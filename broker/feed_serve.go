@@ -1,0 +1,84 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/pushd/pushd/broker/feed"
+	"github.com/pushd/pushd/broker/internal/subscriber"
+	"github.com/pushd/pushd/protocol"
+)
+
+// serveFeed sends the events that another node's readers follow, until ctx ends, the replica is removed, or another
+// node leads.
+func (b *Broker) serveFeed(ctx context.Context, req []byte, send func([]byte) error) error {
+	q, err := feed.DecodeRequest(req)
+	if err != nil {
+		return protocol.BadRequest.Errorf("feed: %v", err)
+	}
+	p := b.local(q.Partition)
+	if p == nil {
+		return subscriber.NoReplicaError(q.Partition)
+	}
+	src, err := p.OpenFeed(&q)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	tick := time.NewTicker(feed.Check)
+	defer tick.Stop()
+	var room []byte
+	for check := true; ; {
+		if check {
+			if leader := b.betterSource(&q); leader != "" {
+				return send((&feed.Frame{Leader: leader}).Append(nil))
+			}
+			if b.local(q.Partition) != p {
+				return subscriber.NoReplicaError(q.Partition)
+			}
+		}
+		more, err := src.Send(&room, send)
+		if err != nil {
+			return err
+		}
+		if check = false; more {
+			continue
+		}
+		select {
+		case <-src.Ready():
+		case <-tick.C:
+			check = true
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-b.running.Done():
+			return protocol.ShuttingDown.Errorf("this node is stopping")
+		}
+	}
+}
+
+// betterSource returns the leader if that is another node: followers get events later. It returns "" if the feed
+// accepts any node.
+func (b *Broker) betterSource(q *feed.Request) string {
+	log := b.logOf(q.Partition)
+	if q.AnyNode || log == nil || log.IsLeader() {
+		return ""
+	}
+	if leader, known := log.Leader(); known && leader != b.options.Self {
+		return leader
+	}
+	return ""
+}
+
+// serveFeedChange changes what a stream from here sends.
+func (b *Broker) serveFeedChange(_ context.Context, req []byte) ([]byte, error) {
+	c, err := feed.DecodeChange(req)
+	if err != nil {
+		return nil, protocol.BadRequest.Errorf("feed: %v", err)
+	}
+	if p := b.replica(c.Partition); p != nil {
+		if found, err := p.ChangeFeed(&c); found {
+			return nil, err
+		}
+	}
+	return nil, protocol.NoLeader.Errorf("there is no such feed of partition %d here", c.Partition)
+}

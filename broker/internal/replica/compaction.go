@@ -1,0 +1,251 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
+)
+
+// Compaction writes a segment again without the events that are no longer retained. The old file stays until no
+// snapshot names it, since a restart begins with the files of the last snapshot.
+
+// tidySegments seals full segments and compacts those that retain little. It releases p.files after each, so that
+// retention and an incoming snapshot need not wait for all of them.
+func (p *Replica) tidySegments() error {
+	for {
+		p.files.Lock()
+		more, err := p.seal()
+		if s := p.wastefulSegment(); err == nil && !more && s != nil {
+			if more, err = true, p.compact(s); errors.Is(err, segment.ErrDamaged) {
+				err = nil // the segment is skipped until it is repaired
+			}
+		}
+		p.files.Unlock()
+		if err != nil || !more {
+			return err
+		}
+	}
+}
+
+// seal writes the index file of one full segment. It reports whether there was such a segment.
+func (p *Replica) seal() (bool, error) {
+	s := p.unsealed()
+	if s == nil {
+		return false, nil
+	}
+	x, err := s.Seal(p.topicNames(s))
+	if err != nil {
+		return false, err
+	}
+	p.replaceIndex(s, x)
+	return true, nil
+}
+
+// replaceIndex gives a segment another index.
+func (p *Replica) replaceIndex(s *segment.Segment, x *segment.Index) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.hasSegment(s) {
+		s.Index, x = x, s.Index
+	}
+	x.Close() // no reader uses it while p.mu is held
+}
+
+// unsealed returns a segment that is full and not sealed, nil if there is none.
+func (p *Replica) unsealed() *segment.Segment {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	for i, s := range p.segments {
+		if i < len(p.segments)-1 && !s.Sealed() && s.Len() > 0 { // retention removes an empty one
+			return s
+		}
+	}
+	return nil
+}
+
+// topicNames returns the names of the topics in an unsealed segment by slot, "" for a topic that was forgotten.
+func (p *Replica) topicNames(s *segment.Segment) map[uint32]string {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	names := map[uint32]string{}
+	for i := range s.Len() {
+		slot := s.Owner(i)
+		if _, ok := names[slot]; ok {
+			continue
+		}
+		names[slot] = ""
+		if t := p.topics.Peek(slot); t != nil {
+			names[slot] = t.Name
+		}
+	}
+	return names
+}
+
+// compact replaces adjacent segments by one with their retained records. It does nothing if one of them has left the
+// partition or still takes records. p.files is held, so none of them leaves meanwhile.
+func (p *Replica) compact(old ...*segment.Segment) error {
+	whole, records, err := p.planCompaction(old)
+	var next *segment.Segment
+	if whole != nil {
+		next, err = whole.Compact(p.dir, records, p.slotOf)
+	}
+	if errors.Is(err, segment.ErrDamaged) {
+		for _, s := range old {
+			s.Damaged.Store(true) // not compacted until it is repaired, which readers and scrubbing start
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("compact %s: %w", old[0].Path, err)
+	}
+	if next == nil {
+		return nil
+	}
+	dropped := p.lastDropped(old, records)
+	p.mu.Lock()
+	i := p.segmentOf(old[0].Final)
+	p.segments = slices.Concat(p.segments[:i], []*segment.Segment{next}, p.segments[i+len(old):])
+	p.unindexed = max(p.unindexed, dropped)
+	p.countRetained(next)
+	for _, s := range old {
+		p.replaced = append(p.replaced, s.Path)
+	}
+	p.mu.Unlock()
+	for _, s := range old {
+		s.Close()
+	}
+	return nil
+}
+
+// lastDropped returns the position of the last record that a compaction leaves out, 0 if there is none. Records of
+// other partitions and of forgotten topics do not count, since no gap is computed from them.
+func (p *Replica) lastDropped(old []*segment.Segment, kept []segment.Span) uint64 {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.closed {
+		return 0
+	}
+	for _, s := range slices.Backward(old) {
+		topicOf := p.topics.Matching(s.Index, func(*topics.Topic) bool { return true })
+		for i := s.Len() - 1; i >= 0; i-- {
+			if n := len(kept) - 1; n >= 0 && kept[n].Position == s.Position(i) {
+				kept = kept[:n]
+			} else if topicOf(i) != nil {
+				return s.Position(i)
+			}
+		}
+	}
+	return 0
+}
+
+// planCompaction returns the range of some segments and their retained records; nil if there is nothing to do.
+func (p *Replica) planCompaction(old []*segment.Segment) (whole *segment.Segment, records []segment.Span, err error) {
+	for _, s := range old {
+		p.mu.RLock()
+		sealed := s.Sealed()
+		usable := p.hasSegment(s) && (sealed || s != p.segments[len(p.segments)-1])
+		p.mu.RUnlock()
+		if !usable {
+			return nil, nil, nil
+		}
+		// A damaged index would have retained records dropped.
+		if err := s.CheckIndex(); sealed && err != nil && !errors.Is(err, os.ErrNotExist) {
+			if err := p.reindex(s); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	p.mu.RLock()
+	for _, s := range old {
+		records = slices.AppendSeq(slices.Grow(records, s.Live), p.retainedRecords(s))
+	}
+	whole = &segment.Segment{First: old[0].First, Final: old[len(old)-1].Final}
+	unchanged := len(old) == 1 && len(records) == old[0].Len()
+	p.mu.RUnlock()
+	if unchanged { // the copy could get the name of the original
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.countRetained(old[0])
+		return nil, nil, nil
+	}
+	return whole, records, nil
+}
+
+// wastefulSegment returns a segment that is worth compacting, nil if there is none.
+func (p *Replica) wastefulSegment() *segment.Segment {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	for _, s := range p.segments {
+		if s.Wasteful(compactBelow) && !s.Damaged.Load() {
+			return s
+		}
+	}
+	return nil
+}
+
+// retainedRecords yields the records of a segment that are still retained. p.mu is held.
+func (p *Replica) retainedRecords(s *segment.Segment) iter.Seq[segment.Span] {
+	return func(yield func(segment.Span) bool) {
+		topicOf := p.topics.Matching(s.Index, (*topics.Topic).Exists)
+		for i := range s.Len() {
+			if t := topicOf(i); t != nil && t.Retains(s.Position(i)) && !yield(s.Span(i)) {
+				return
+			}
+		}
+	}
+}
+
+// countRetained counts the records of a segment that are still retained. p.mu is held.
+func (p *Replica) countRetained(s *segment.Segment) {
+	s.Live, s.LiveBytes = 0, 0
+	for w := range p.retainedRecords(s) {
+		s.Live++
+		s.LiveBytes += w.Size()
+	}
+}
+
+func (p *Replica) slotOf(name string) uint32 {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.topics.SlotOf(name)
+}
+
+// removeReplaced removes files that no snapshot names any more. It rests between them, because freeing many large
+// files at once stalls the log's syncs on a file system that discards blocks.
+func (p *Replica) removeReplaced(paths []string) {
+	var took time.Duration
+	for _, path := range paths {
+		time.Sleep(min(removeRest*took, maxRemoveRest))
+		took = p.removeIfReplaced(path)
+	}
+}
+
+// removeIfReplaced returns how long the removal took.
+func (p *Replica) removeIfReplaced(path string) time.Duration {
+	p.files.Lock()
+	defer p.files.Unlock()
+	p.mu.Lock()
+	ours := slices.Contains(p.replaced, path)
+	p.replaced = slices.DeleteFunc(p.replaced, func(other string) bool { return other == path })
+	p.mu.Unlock()
+	began := time.Now()
+	if ours {
+		segment.Remove(path)
+	}
+	return time.Since(began)
+}
+
+func (p *Replica) sealAll() error {
+	p.files.Lock()
+	defer p.files.Unlock()
+	for {
+		if more, err := p.seal(); !more {
+			return err
+		}
+	}
+}

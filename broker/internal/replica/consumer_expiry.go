@@ -1,0 +1,47 @@
+package replica
+
+import (
+	"sort"
+	"time"
+
+	"github.com/pushd/pushd/broker/segment"
+)
+
+// OlderThan returns the position up to which all events are older than age.
+func (p *Replica) OlderThan(age time.Duration) uint64 {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	cutoff := max(p.now().UnixNano(), p.time) - int64(age)
+	n := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].Len() == 0 || p.segments[i].Time(0) >= cutoff })
+	if n == 0 {
+		return 0
+	}
+	s := p.segments[n-1]
+	return s.Position(s.Before(cutoff) - 1)
+}
+
+// TakeRemoved returns the events that retention has removed since the previous call, at most the latest 32,768.
+// Removals are recorded only while the partition has consumers.
+func (p *Replica) TakeRemoved() []Place { return p.removals.take() }
+
+// ReadExpired returns an event even if retention has removed it. It returns nil if the record has left the disk or its topic
+// was deleted.
+func (p *Replica) ReadExpired(position uint64) (*segment.Record, error) {
+	got, err := p.readPlanned(func() readPlan {
+		plan := readPlan{epoch: p.lostQuorum}
+		s, i, ok := p.findRecord(position)
+		if !ok {
+			return plan
+		}
+		if t := p.topics.Of(s.Index, i); t != nil && t.Exists() && position >= t.Epoch {
+			if plan.Records = []*segment.Record{p.tail.at(position)}; plan.Records[0] == nil {
+				plan.files = []plannedRecord{{0, s.Span(i), t.Name}}
+			}
+		}
+		return plan
+	})
+	if err != nil || len(got.Records) == 0 {
+		return nil, err
+	}
+	return got.Records[0], nil
+}

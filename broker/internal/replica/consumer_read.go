@@ -1,0 +1,200 @@
+package replica
+
+import (
+	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/matching"
+	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+)
+
+// Place is the position and topic of an event.
+type Place struct {
+	Position uint64
+	Topic    string
+}
+
+// matchFunc makes a [Scope] of a function. The filter knows neither names nor offsets.
+type matchFunc func(topic string) bool
+
+func (f matchFunc) Covers(topic string) bool { return f(topic) }
+func (matchFunc) Seen(string) (uint64, bool) { return 0, false }
+func (matchFunc) Limits(string) bool         { return false }
+
+// seenOffset is the [Scope] of one topic: the offset of the last event that the reader got, 0 if that is not
+// known.
+type seenOffset uint64
+
+func (seenOffset) Covers(string) bool           { return true }
+func (o seenOffset) Seen(string) (uint64, bool) { return uint64(o), false }
+func (seenOffset) Limits(string) bool           { return false }
+
+// Missed lists the gaps of a topic after one position, up to another.
+func (p *Replica) Missed(topic string, after, upTo uint64) []protocol.Gap {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return asGaps(p.gaps(&Query{After: after, Topic: topic, Scope: seenOffset(0)}, upTo))
+}
+
+// NextOf returns the position of a topic's next retained event after one position, up to another, and the gaps before
+// it. The position is 0 if there is no such event. seen is the offset of the topic's last event up to the position
+// after, 0 if the caller does not know it.
+func (p *Replica) NextOf(name string, after, upTo, seen uint64) (next uint64, gaps []protocol.Gap) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.closed {
+		return 0, nil
+	}
+	if t := p.topics.Find(name); t != nil && t.Exists() {
+		if at := p.nextPosition(t, max(after, t.RetainedAfter())); at <= upTo {
+			next = at
+		}
+	}
+	if next != 0 {
+		upTo = next - 1
+	}
+	return next, asGaps(p.gaps(&Query{After: after, Topic: name, Scope: seenOffset(seen)}, upTo))
+}
+
+func asGaps(lost []Gap) (gaps []protocol.Gap) {
+	for _, g := range lost {
+		gaps = append(gaps, protocol.Gap{Topic: g.Topic, Epoch: g.Epoch, From: g.From, To: g.To, Reason: g.Reason})
+	}
+	return gaps
+}
+
+// NewestOf returns the position of a topic's last event. ok is false if that is not retained.
+func (p *Replica) NewestOf(name string) (position uint64, ok bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	t := p.topics.Find(name)
+	if t == nil || !t.Retains(t.LastPosition) {
+		return 0, false
+	}
+	return t.LastPosition, true
+}
+
+// RecordAt reads one event, nil if it is not retained.
+func (p *Replica) RecordAt(position uint64) (*segment.Record, error) {
+	got, err := p.readPlanned(func() readPlan {
+		plan := readPlan{epoch: p.lostQuorum}
+		if s, i, ok := p.findRecord(position); ok {
+			if t := p.topics.Of(s.Index, i); t != nil && t.Retains(position) {
+				p.addRecord(&plan, 1, s, i, t)
+			}
+		}
+		return plan
+	})
+	if err != nil || len(got.Records) == 0 {
+		return nil, err
+	}
+	return got.Records[0], nil
+}
+
+// Lag returns how many retained events a consumer has not finished, and the time of the oldest.
+func (p *Replica) Lag(s *consumer.State, selectors []protocol.Selector) (events uint64, oldest int64) {
+	upTo := p.End()
+	if s.Until != 0 {
+		upTo = s.Until
+	}
+	events = p.countMatching(selectors, s.Floor, upTo)
+	if events > 0 {
+		oldest = p.firstMatching(selectors, s.Floor, upTo)
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	for _, o := range s.Open {
+		n := uint64(1)
+		if t := p.topics.Find(o.Topic); o.Topic != "" && t != nil && t.Exists() {
+			n = p.countRecords(t, max(o.Position-1, t.RetainedAfter()), s.Floor)
+		}
+		events += n
+		if s, i, ok := p.findRecord(o.Position); ok && (oldest == 0 || s.Time(i) < oldest) {
+			oldest = s.Time(i)
+		}
+	}
+	return events, oldest
+}
+
+// countMatching counts the retained events between two positions whose topics match. If all events of a topic lie
+// between them, their number is known. The other topics are counted by the index: one by one, or all in one pass if
+// there are many.
+func (p *Replica) countMatching(selectors []protocol.Selector, after, upTo uint64) (events uint64) {
+	cut := map[string]struct{}{}
+	p.eachRetaining(selectors, func(t *topics.Topic) {
+		switch {
+		case !t.Exists() || t.Events() == 0 || t.LastPosition <= after:
+		case t.LastPosition <= upTo && (t.Events() == 1 || after <= t.RetainedAfter()):
+			events += t.Events()
+		default:
+			cut[t.Name] = struct{}{}
+		}
+	})
+	if len(cut) > scanTopics {
+		p.eachRetained(after, upTo, func(t *topics.Topic) bool { _, is := cut[t.Name]; return is }, func(int64) bool {
+			events++
+			return true
+		})
+		return events
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	for name := range cut {
+		if t := p.topics.Find(name); t != nil && t.Exists() {
+			events += p.countRecords(t, max(after, t.RetainedAfter()), upTo)
+		}
+	}
+	return events
+}
+
+// firstMatching returns the time of the first retained event of the selectors' topics between two positions.
+func (p *Replica) firstMatching(selectors []protocol.Selector, after, upTo uint64) (first int64) {
+	p.eachRetained(after, upTo, func(t *topics.Topic) bool { return matching.Covers(selectors, t.Name) }, func(at int64) bool {
+		first = at
+		return false
+	})
+	return first
+}
+
+// eachRetained visits the times of retained events between two positions until visit returns false. It releases the
+// lock from time to time.
+func (p *Replica) eachRetained(after, upTo uint64, match func(*topics.Topic) bool, visit func(at int64) bool) {
+	for more := true; more; {
+		p.mu.RLock()
+		reached := min(upTo, p.position, p.scanLimit(after))
+		more = reached > after
+		p.walkAll(after, reached, match, func(s *segment.Segment, i int, t *topics.Topic) bool {
+			if t.Retains(s.Position(i)) {
+				more = visit(s.Time(i))
+			}
+			return more
+		})
+		after = reached
+		p.mu.RUnlock()
+	}
+}
+
+// Consumers lists the partition's consumers by id.
+func (p *Replica) Consumers() []consumer.Consumer {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.consumers.List()
+}
+
+// Consumer returns one of the partition's consumers.
+func (p *Replica) Consumer(id string) (c consumer.Consumer, ok bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.consumers.Get(id)
+}
+
+// ProgressOf returns the changes that store the states of consumers.
+func (p *Replica) ProgressOf(list []consumer.Consumer) []consumer.Change {
+	changes := make([]consumer.Change, len(list))
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	for i := range list {
+		changes[i] = consumer.Change{Kind: consumer.Progress, ID: list[i].ID, Epoch: list[i].Epoch, State: p.encodeProgress(list[i].State)}
+	}
+	return changes
+}

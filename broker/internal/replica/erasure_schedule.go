@@ -1,0 +1,65 @@
+package replica
+
+import (
+	"math"
+	"time"
+
+	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/protocol"
+)
+
+// eraseDelay is the time from a deletion to the start of its erasure. Deletions within it share one pass.
+const eraseDelay = time.Minute
+
+// erasureSchedule tracks the deletions whose records are still on disk. It is neither stored nor replicated.
+// Partition.mu guards it.
+type erasureSchedule struct {
+	enabled bool   // a reclaimer erases for this partition
+	due     int64  // log time at which the waiting deletions become ready, in nanoseconds since 1970; 0: none wait
+	ready   uint64 // deletions up to this position are ready for a pass; 0: none
+	shared  bool   // segments may have records of topics that a split has moved
+
+	dividing bool // the pass that removes those records is ready or running
+}
+
+// applied is called after each log entry. The active segment ends by log time, so that replicas under load end it at
+// the same position and their later segments stay identical.
+func (e *erasureSchedule) applied(p *Replica, kind command.Kind, result any) {
+	if due := p.time + int64(eraseDelay); kind == command.Delete && result == nil && (e.due == 0 || due < e.due) {
+		e.due = due
+	}
+	if e.enabled && e.due != 0 && p.time >= e.due {
+		p.segments[len(p.segments)-1].End()
+		e.due, e.ready = 0, p.position
+	}
+}
+
+// restored schedules a pass if the restored state shows that a topic may have been deleted: whether it was erased is
+// not known.
+func (e *erasureSchedule) restored(p *Replica) {
+	if len(p.segments) > 0 && p.segments[0].First <= p.lineage.Load().shared {
+		e.split()
+	}
+	deleted := len(p.deletedTopics) > 0 || p.forgotten > 0
+	for _, t := range p.tombstones.ByName {
+		for _, old := range t.DeletedEpochs() {
+			deleted = deleted || old.Reason == protocol.GapDeleted
+		}
+	}
+	if deleted {
+		e.repeat()
+	}
+}
+
+// repeat schedules a pass that only this node's clock starts.
+func (e *erasureSchedule) repeat() {
+	if e.due == 0 {
+		e.due = math.MaxInt64
+	}
+}
+
+// split schedules a pass for when all partitions are split, so that several doublings rewrite a segment once.
+func (e *erasureSchedule) split() {
+	e.shared = true
+	e.repeat()
+}

@@ -1,0 +1,38 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/pushd/pushd/broker/catalog"
+)
+
+// Tend applies retention, and frees the memory of old events. Age is measured by the time in the log, which comes from
+// the leader, so a replica with a wrong clock does not remove events that others keep.
+func (p *Replica) Tend(now time.Time) {
+	p.trimAll(now, p.LogTime())
+	p.storeForgotten()
+	p.evictOld(now.Add(-tailKeep).UnixNano())
+}
+
+// Settle completes the removals that the log has made due.
+func (p *Replica) Settle() { p.policies.trim(p.now(), p.LogTime()) }
+
+// FinishEnforcing completes the removals that changes of policies have left to the background.
+func (p *Replica) FinishEnforcing() { p.policies.finish() }
+
+// Sweep applies the catalog's policies if retention is held, once the catalog's quorum has confirmed them.
+func (p *Replica) Sweep(ctx context.Context, view *catalog.View) { p.policies.sweep(ctx, view) }
+
+// evictOld drops events from memory that are on file and older than a time, in nanoseconds since 1970.
+func (p *Replica) evictOld(before int64) {
+	p.mu.RLock()
+	n := p.tail.olderThan(before, p.written)
+	p.mu.RUnlock()
+	if n == 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.tail.drop(p.tail.olderThan(before, p.written)) // another state may have been restored in between
+}

@@ -1,0 +1,251 @@
+package replica
+
+import (
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+)
+
+// ErrGone says that the replica was removed from this node. Other nodes have its events.
+var ErrGone = errors.New("the replica was removed from this node")
+
+// Query asks a replica for the events after a position that a reader follows.
+type Query struct {
+	After     uint64
+	UpTo      uint64              // read no further; 0: to the end of the log
+	Limit     int                 // events
+	Topic     string              // the only topic; "" if there are several, or patterns
+	Selectors []protocol.Selector // nil: any topic that the scope covers
+	Scope     Scope
+	Start     Start
+	Owed      Deferral // from earlier reads
+
+	consumer bool // a lost quorum is a gap per topic, not per selector
+}
+
+// Scope is what a query's subscriber knows of single topics.
+type Scope interface {
+	// Covers reports whether the query is about a topic. It is called once per topic and read.
+	Covers(topic string) bool
+	// Seen returns the offset of the last event that the subscriber got, 0 if that is not known, and whether it
+	// names the topic and so keeps that offset in its cursor.
+	Seen(topic string) (offset uint64, named bool)
+	// Limits reports whether the start's Last applies to a topic.
+	Limits(topic string) bool
+}
+
+// Result answers a [Query].
+type Result struct {
+	Records []*segment.Record
+	Gaps    []Gap    // in the order of the log; each stands before the next record of its topic
+	UpTo    uint64   // the reader has read everything up to here after these records and gaps
+	End     bool     // nothing more is there now
+	Owed    Deferral // applies to every cursor within the result
+}
+
+// readPlan is a result with some records still to be read from files.
+type readPlan struct {
+	Result
+	bytes int64
+	epoch uint64 // events of an older epoch get this one: see lost_quorum.go
+	files []plannedRecord
+}
+
+// plannedRecord is a record that has to be read from a file.
+type plannedRecord struct {
+	index int // in the result
+	span  segment.Span
+	topic string
+}
+
+// Read answers a query.
+func (p *Replica) Read(q *Query) (Result, error) {
+	q.Owed.expire(p)
+	return p.readPlanned(func() readPlan { return p.plan(q) })
+}
+
+// ReadCached is [Replica.Read] for a caller that must not block. It reports onDisk instead of reading a file.
+func (p *Replica) ReadCached(q *Query) (got Result, onDisk bool, err error) {
+	if q.Owed.Any() {
+		return got, true, nil // see [deferral.expire]
+	}
+	got, err = p.readPlanned(func() readPlan {
+		plan := p.plan(q)
+		if onDisk = len(plan.files) > 0; onDisk {
+			return readPlan{}
+		}
+		return plan
+	})
+	return got, onDisk, err
+}
+
+// readPlanned makes a plan under the lock, and reads its files without the lock. If the plan is no longer valid by then, it
+// makes another one.
+func (p *Replica) readPlanned(plan func() readPlan) (Result, error) {
+	for {
+		var next readPlan
+		p.mu.RLock()
+		closed := p.closed
+		if !closed {
+			next = plan()
+		}
+		p.mu.RUnlock()
+		if closed {
+			return Result{}, ErrGone
+		}
+		if again, err := p.load(&next); !again {
+			return next.Result, err
+		}
+	}
+}
+
+// plan finds a query's records by the index. p.mu is held.
+func (p *Replica) plan(q *Query) readPlan {
+	plan := readPlan{epoch: p.lostQuorum}
+	if !q.Owed.isKnownTo(p, q.After) {
+		plan.Owed = Deferral{Until: q.Owed.Until, Doubted: true}
+	}
+	end := p.position
+	if q.UpTo != 0 {
+		end = min(end, q.UpTo)
+	}
+	plan.UpTo, plan.End = max(end, q.After), end >= q.UpTo // the reader may be ahead of this replica
+	if q.After >= end {
+		return plan
+	}
+	room, last := q.Limit, newLastFilter(q)
+	add := func(s *segment.Segment, i int, t *topics.Topic) bool {
+		if last.exhausted() {
+			plan.UpTo, plan.End = s.Position(i)-1, false
+			return false
+		}
+		return last.skips(p, t, s.Position(i)) || p.addRecord(&plan, room, s, i, t)
+	}
+	if q.Topic != "" {
+		if t := p.topics.Find(q.Topic); t != nil {
+			p.walkRetained(t, q.After, end, add)
+		}
+		plan.Gaps = last.trimGaps(p, p.gaps(q, plan.UpTo))
+		if p.lostUpTo > q.After {
+			if t := p.known(q.Topic); t != nil {
+				plan.Owed = plan.Owed.Union(p.deferralOf(t, q, plan.UpTo))
+			}
+		}
+		return plan
+	}
+	selected := p.selectTopics(q, end)
+	page := newGapPage(q, &selected)
+	selected.walk(&page, add)
+	gaps, upTo := page.finish(plan.UpTo)
+	plan.endAt(upTo)
+	plan.Gaps, plan.Owed = last.trimGaps(p, gaps), plan.Owed.Union(page.owed)
+	return plan
+}
+
+// endAt drops the records after a position.
+func (plan *readPlan) endAt(upTo uint64) {
+	if upTo >= plan.UpTo {
+		return
+	}
+	plan.UpTo, plan.End = upTo, false
+	for i, r := range slices.Backward(plan.Records) {
+		if last := len(plan.files) - 1; r == nil && plan.files[last].span.Position > upTo {
+			plan.files = plan.files[:last]
+		} else if r == nil || r.Position <= upTo {
+			return
+		}
+		plan.Records = plan.Records[:i]
+	}
+}
+
+// addRecord adds a record to a plan, and reports whether there may be more. p.mu is held.
+func (p *Replica) addRecord(plan *readPlan, limit int, s *segment.Segment, i int, t *topics.Topic) (more bool) {
+	position := s.Position(i)
+	if position <= t.RemovedUpTo || position < t.Deleted() || position < t.Epoch {
+		return true // not retained any more: a gap tells the reader
+	}
+	if len(plan.Records) >= limit || plan.bytes >= MaxReadBytes {
+		plan.UpTo, plan.End = position-1, false
+		return false
+	}
+	span := s.Span(i)
+	plan.bytes += span.Size()
+	r := p.tail.at(position)
+	if r == nil {
+		plan.files = append(plan.files, plannedRecord{len(plan.Records), span, t.Name})
+	}
+	plan.Records = append(plan.Records, r)
+	return true
+}
+
+// walkAll visits the records between two positions whose topics match. match is called once for each topic and segment.
+func (p *Replica) walkAll(after, upTo uint64, match func(*topics.Topic) bool, visit func(*segment.Segment, int, *topics.Topic) bool) {
+	for _, s := range p.segments[p.segmentOf(after+1):] {
+		topicOf := p.topics.Matching(s.Index, match)
+		for i := s.After(after); i < s.Len(); i++ {
+			if s.Position(i) > upTo {
+				return
+			}
+			if t := topicOf(i); t != nil && !visit(s, i, t) {
+				return
+			}
+		}
+	}
+}
+
+// load reads the records of a plan that are not in memory. If again is true, the plan is no longer valid: a segment was
+// closed in the meantime, or a damaged index was made again.
+func (p *Replica) load(plan *readPlan) (again bool, err error) {
+	for _, f := range plan.files {
+		r, err := f.span.Read()
+		switch {
+		case errors.Is(err, os.ErrClosed):
+			return true, nil
+		case errors.Is(err, segment.ErrDamaged):
+			return false, &damagedError{f.span.Position, err}
+		case err != nil:
+			return false, err
+		case r.Topic != f.topic: // the index is wrong
+			err = p.reindex(f.span.Segment)
+			return err == nil, err
+		}
+		r.Epoch = max(r.Epoch, plan.epoch)
+		plan.Records[f.index] = r
+	}
+	return false, nil
+}
+
+// Cached reports whether the first record of the answer to a query is in memory, and so all after it. A query that needs
+// a scan of the index does not count: the first record that matches could be far away.
+func (p *Replica) Cached(q *Query) bool {
+	if q.Owed.Any() {
+		return false // see [deferral.expire]
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.closed || q.After >= p.position || p.tail.at(q.After+1) != nil {
+		return true
+	}
+	if q.Topic != "" {
+		return len(p.plan(q).files) == 0
+	}
+	s := selection{p: p, search: searchOf(q), upTo: p.position}
+	s.find(quickSearch, quickSearch)
+	return s.merges && (s.from >= p.position || p.tail.at(s.from+1) != nil)
+}
+
+// HasNothingFor reports whether the answer to a query is empty now. While a record is being repaired, it is empty for
+// all readers: they are woken after the repair.
+func (p *Replica) HasNothingFor(q *Query) bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.closed {
+		return false
+	}
+	plan := p.plan(q)
+	return plan.End && len(plan.Records)+len(plan.Gaps) == 0 || len(p.repairs.running) > 0
+}

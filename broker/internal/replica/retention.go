@@ -1,0 +1,256 @@
+package replica
+
+import (
+	"math"
+	"time"
+
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+)
+
+// aging is the progress of retention by age. Times never go back within a partition. So for each max_age one position
+// is enough: all records up to it have been checked.
+type aging struct {
+	due       int64            // when the next event expires, or earlier; nanoseconds since 1970
+	positions map[int64]uint64 // by max_age in nanoseconds
+	policies  *protocol.Policy // the policies that positions are for: see catalog.Limits
+	begun     bool
+	obsolete  int    // see maxObsoleteLimits
+	from      uint64 // the position for a max_age that no topic with events had when the policies were applied
+}
+
+// expect notes when an event expires.
+func (a *aging) expect(ns int64) { a.due = min(a.due, ns) }
+
+// position returns how far the records have been checked for a max_age.
+func (a *aging) position(age int64) uint64 {
+	if position, known := a.positions[age]; known {
+		return position
+	}
+	return a.from
+}
+
+// include moves the position of a topic's max_age back to before its retained events, or to end if that is earlier.
+func (a *aging) include(t *topics.Topic, end uint64) {
+	if known, ok := a.positions[int64(t.Limits.Age)]; ok {
+		end = min(end, known)
+	}
+	if t.Events() > 0 {
+		end = min(end, t.RetainedAfter())
+	}
+	a.positions[int64(t.Limits.Age)] = end
+}
+
+// trimTopic removes the events that the topic's policy no longer keeps by count and bytes. now is the time, or 0 in
+// Apply, which knows only the log's. before is as for oldestRecord. p.mu is held for writing.
+func (p *Replica) trimTopic(t *topics.Topic, before uint64, now int64) {
+	limits := p.limitsOf(t)
+	if !exceeds(t, limits, 0, 0) {
+		return
+	}
+	var exemptEvents, exemptBytes uint64
+	if p.policies.held() {
+		exemptEvents, exemptBytes = p.policies.unconfirmed(t, now == 0)
+	}
+	for exceeds(t, limits, exemptEvents, exemptBytes) {
+		when := p.removalTime(limits, now) // computed only here, since few events push another one out
+		w, ok := p.oldestRecord(t, before)
+		if !ok {
+			t.First, t.Bytes, t.RemovedUpTo, t.RemovedAt = t.Last+1, 0, t.LastPosition, when // all records are gone
+			p.noteLoss(t, t.RemovedUpTo)
+			return
+		}
+		p.removeOldest(t, w, when)
+	}
+}
+
+// exceeds reports whether a topic is over its count or size limit, leaving out some of its newest events.
+func exceeds(t *topics.Topic, l *catalog.Limits, exemptEvents, exemptBytes uint64) bool {
+	events, bytes := t.Events()-min(t.Events(), exemptEvents), t.Bytes-min(t.Bytes, exemptBytes)
+	return t.Exists() && (events > l.Events || bytes > l.Bytes && events > 1)
+}
+
+// removalTime returns the moment at which limits removed an event. Usually that is the current position of the log. But
+// a replica may apply an entry late, or again, when newer limits hold. Readers that began after that entry could still
+// read the events that it now removes. So then the moment is the present time of this replica.
+func (p *Replica) removalTime(l *catalog.Limits, now int64) topics.Removal {
+	if now == 0 && p.time >= l.Since {
+		return topics.RemovalBy(p.position)
+	}
+	if now == 0 {
+		now = p.now().UnixNano()
+	}
+	return topics.Removal(max(now, p.time))
+}
+
+// oldestRecord returns a topic's oldest retained record. before is the position of its last event but one, if known: of
+// two events that is the oldest, and need not be searched.
+func (p *Replica) oldestRecord(t *topics.Topic, before uint64) (w segment.Span, ok bool) {
+	if t.Events() == 2 && before != 0 {
+		s, i, found := p.findRecord(before)
+		if found {
+			return s.Span(i), true
+		}
+	}
+	return p.firstAfter(t, t.RetainedAfter())
+}
+
+// removeOldest removes the topic's oldest retained event.
+func (p *Replica) removeOldest(t *topics.Topic, w segment.Span, when topics.Removal) {
+	t.First++
+	t.Bytes -= min(t.Bytes, uint64(w.Size()))
+	t.RemovedUpTo, t.RemovedAt = w.Position, when
+	w.Segment.Release(w)
+	p.noteLoss(t, w.Position)
+	if len(p.consumers) > 0 {
+		p.removals.add(Place{w.Position, t.Name})
+	}
+}
+
+// releaseAll notes in the segments that a topic's events are no longer retained.
+func (p *Replica) releaseAll(t *topics.Topic) {
+	p.eachOf(t, t.RetainedAfter(), func(s *segment.Segment, i int) bool {
+		s.Release(s.Span(i))
+		return true
+	})
+}
+
+// trimAll applies every topic's policy and removes the segments of which nothing is retained. Age is measured by
+// LogTime. now is stored as the time of removal.
+func (p *Replica) trimAll(now, logTime time.Time) {
+	p.policies.trim(now, logTime)
+	p.packTopics(now)
+	p.files.Lock()
+	defer p.files.Unlock()
+	p.removeSegments(p.takeEmptySegments())
+}
+
+// trimChanged applies changed policies to all topics.
+func (p *Replica) trimChanged(now int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	policies := p.policies.current().PoliciesID()
+	if p.aging.begun && p.aging.policies == policies || p.policies.held() && p.policies.horizon == 0 {
+		return
+	}
+	p.aging = aging{policies: policies, begun: true, from: p.position, positions: map[int64]uint64{}}
+	end := p.position
+	for slot := range p.topics.Used {
+		if t := p.topics.Loaded(slot); t != nil && t.Exists() {
+			p.trimTopic(t, 0, now)
+			p.aging.include(t, end)
+		}
+		if slot%enforceChunk == enforceChunk-1 {
+			p.yieldLock()
+			if !p.aging.begun {
+				return // another state was restored, or the policies changed
+			}
+		}
+	}
+}
+
+// IsOverdue reports whether events have expired by now, but not by the time of the log. It waits for another thousandth
+// of the shortest max_age, so that an idle log gets few entries that only carry the time.
+func (p *Replica) IsOverdue(now time.Time) bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	grace := maxAgeGrace
+	for _, l := range p.limits {
+		grace = min(grace, l.Age/1000)
+	}
+	return p.position > 0 && p.aging.due <= now.Add(-grace).UnixNano() && p.time <= p.aging.due
+}
+
+// dueAges returns every max_age that topics have, if an event may have expired.
+func (p *Replica) dueAges(now time.Time) map[int64]struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if now.UnixNano() < p.aging.due {
+		return nil
+	}
+	p.aging.due = math.MaxInt64
+	due := map[int64]struct{}{}
+	for _, l := range p.limits {
+		due[int64(l.Age)] = struct{}{}
+	}
+	for age := range p.aging.positions {
+		due[age] = struct{}{}
+	}
+	return due
+}
+
+// trimAge removes the events that are older than a max_age, of the topics that have it. It reports whether there is
+// more to do.
+func (p *Replica) trimAge(age, logTime, now int64) (more bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.aging.begun {
+		return false // another state was restored, or the policies changed
+	}
+	position, looked := p.aging.position(age), 0
+	hasAge := func(t *topics.Topic) bool { return t.Events() > 0 && int64(p.limitsOf(t).Age) == age }
+	for _, s := range p.segments[p.segmentOf(position+1):] {
+		topicOf := p.topics.Matching(s.Index, hasAge)
+		for i := s.After(position); i < s.Len(); i++ {
+			if s.Time(i) >= logTime-age {
+				p.aging.expect(s.Time(i) + age)
+				p.aging.positions[age] = position
+				return false
+			}
+			position = s.Position(i)
+			if t := topicOf(i); t != nil && t.Retains(position) {
+				p.removeOldest(t, s.Span(i), topics.Removal(max(now, p.time)))
+			}
+			if looked++; looked == trimChunk {
+				p.aging.positions[age] = position
+				return true
+			}
+		}
+	}
+	p.aging.positions[age] = position
+	return false
+}
+
+// takeEmptySegments removes the segments without retained records from the partition, except the newest one, and
+// returns them.
+func (p *Replica) takeEmptySegments() (empty []*segment.Segment) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	kept := p.segments[:0:0]
+	for i, s := range p.segments {
+		if s.Live > 0 || i == len(p.segments)-1 {
+			kept = append(kept, s)
+			continue
+		}
+		empty = append(empty, s)
+		p.unindexed = max(p.unindexed, s.Final)
+	}
+	if len(empty) > 0 {
+		p.segments = kept
+	}
+	return empty
+}
+
+// limitsOf returns what a topic's policy lets it keep. It is looked up again only after policies have changed. p.mu is
+// held for writing.
+func (p *Replica) limitsOf(t *topics.Topic) *catalog.Limits {
+	current := p.policies.current()
+	if t.Limits == nil || t.Limits.Policies != current.PoliciesID() {
+		t.Limits = p.sharedLimits(current.LimitsOf(t.Name))
+	}
+	return t.Limits
+}
+
+// sharedLimits returns the same pointer for equal limits, since there may be a million topics.
+func (p *Replica) sharedLimits(l catalog.Limits) *catalog.Limits {
+	if known := p.limits[l]; known != nil {
+		return known
+	}
+	if p.limits == nil || p.limitsFrom != l.Policies {
+		p.limits, p.limitsFrom = map[catalog.Limits]*catalog.Limits{}, l.Policies
+	}
+	p.limits[l] = new(l)
+	return p.limits[l]
+}

@@ -1,0 +1,57 @@
+package replica
+
+import (
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+const CompareTopics = 1024 // per request of a comparison
+
+// ComparisonRequest describes the topics from a slot on that have lost events and have room for more. req is nil if
+// there are none.
+func (p *Replica) ComparisonRequest(from uint32) (req []byte, more bool) {
+	r := p.policies
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for slot := from; slot < min(from+CompareTopics, p.topics.Used); slot++ {
+		t := p.topics.Peek(slot)
+		if t == nil || !t.Exists() || t.First == 1 || !r.held() && t.Events() >= p.limitsOf(t).Events {
+			continue
+		}
+		if req == nil {
+			req = wire.AppendUvarints(nil, uint64(p.id), p.entry, r.logged.Load().sequence)
+		}
+		req = wire.AppendUvarints(wire.AppendBytes(req, t.Name), t.Epoch, t.First)
+	}
+	return req, from+CompareTopics < p.topics.Used
+}
+
+// HasApplied reports whether the replica has reached a log index and a change of policies.
+func (p *Replica) HasApplied(entry, sequence uint64) bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.entry >= entry && p.policies.logged.Load().sequence >= sequence
+}
+
+// CountBefore enforces the policies, and counts the retained events before the first offsets of another replica's topics.
+func (p *Replica) CountBefore(theirs []topics.Topic) (events uint64, err error) {
+	r, now := p.policies, p.now().UnixNano()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r.held() {
+		return 0, HeldError(p.id)
+	}
+	for _, other := range theirs {
+		if t := p.topics.Lookup(other.Name); t != nil && t.Exists() && t.Epoch == other.Epoch && t.First < other.First {
+			r.enforce(t, now)
+			events += other.First - min(t.First, other.First)
+		}
+	}
+	return events, nil
+}
+
+// HeldError returns the error of a comparison while retention is held.
+func HeldError(partition uint16) error {
+	return protocol.NoLeader.Errorf("the replicas of partition %d cannot be compared until all nodes are upgraded and the catalog has a leader", partition)
+}

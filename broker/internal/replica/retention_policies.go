@@ -1,0 +1,159 @@
+package replica
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// Policies is a partition's replicated copy of the catalog's policies. It is immutable.
+type Policies struct {
+	list     *catalog.Catalog // holds only policies
+	sequence uint64           // of the last change; 0: the log has none
+	revision uint64           // of the catalog that list comes from
+	active   bool
+}
+
+// Policies returns the policies in the replica's log.
+func (p *Replica) Policies() *Policies { return p.policies.logged.Load() }
+
+// Sequence returns the number of the last change, 0 if the log has none.
+func (l *Policies) Sequence() uint64 { return l.sequence }
+
+// Revision returns the revision of the catalog that the policies come from.
+func (l *Policies) Revision() uint64 { return l.revision }
+
+// Active reports whether the policies apply. They do not while they are suspended, or before the first change.
+func (l *Policies) Active() bool { return l.active }
+
+// EditsTo returns the edits that turn the policies into those of a catalog.
+func (l *Policies) EditsTo(c *catalog.Catalog) []catalog.PolicyEdit { return l.list.PolicyEdits(c) }
+
+// IsHeld reports whether retention is held: events may then be removed only by [Replica.Sweep].
+func (p *Replica) IsHeld() bool { return p.policies.held() }
+
+// replicaPolicies decides which policies may remove a replica's events.
+//
+// Normally these are the policies in the partition's own log. Every replica then removes the same events, however late
+// or often it applies the log, and whatever its node knows of the catalog. While the log has no active policies,
+// retention is held: Apply removes nothing, and only a sweep does (retention_sweep.go).
+type replicaPolicies struct {
+	p       *Replica
+	guarded bool // see [Options]
+
+	logged   atomic.Pointer[Policies] // changes under p.mu
+	trimming sync.Mutex               // held during a pass over the topics; taken before p.mu
+	nextSlot uint32                   // where followRemovals continues; guarded by p.mu
+	pending  []*enforcement           // oldest first; guarded by p.mu
+	unlogged unloggedRemovals         // guarded by p.mu
+
+	// These apply while retention is held. p.mu guards them.
+	confirmed *catalog.Catalog    // the policies of the last sweep
+	horizon   uint64              // during a sweep, the last position that confirmed is valid for; otherwise 0
+	oversized map[uint32]struct{} // slots of the topics that exceed the limits of confirmed
+}
+
+func newReplicaPolicies(p *Replica) *replicaPolicies {
+	r := &replicaPolicies{p: p}
+	r.set(&Policies{list: &catalog.Catalog{}})
+	return r
+}
+
+// set adopts the policies of another state. p.mu is held for writing.
+func (r *replicaPolicies) set(l *Policies) {
+	r.pending, r.unlogged = nil, newUnloggedRemovals()
+	r.replace(l)
+}
+
+// replace changes the logged policies, and ends a pass that is in progress. p.mu is held for writing.
+func (r *replicaPolicies) replace(l *Policies) {
+	r.logged.Store(l)
+	r.confirmed, r.horizon, r.oversized = l.list, 0, map[uint32]struct{}{}
+	r.p.aging.begun = false
+}
+
+// held reports whether events may be removed only by a sweep.
+func (r *replicaPolicies) held() bool { return r.guarded && !r.logged.Load().active }
+
+// current returns the policies that limits are looked up in. p.mu is held.
+func (r *replicaPolicies) current() *catalog.Catalog {
+	if l := r.logged.Load(); l.active {
+		return l.list
+	}
+	if r.guarded {
+		return r.confirmed
+	}
+	return r.p.catalog()
+}
+
+// apply applies a change from the log. The outgoing policies are enforced first: expiry runs in the background, so a
+// raised limit would otherwise keep different events on each replica. p.mu is held for writing, and released at times.
+func (r *replicaPolicies) apply(c *command.PolicyChange) {
+	old := r.logged.Load()
+	if c.Sequence != old.sequence+1 {
+		return
+	}
+	next := &Policies{list: old.list.EditPolicies(c.Edits, r.p.catalog()), sequence: c.Sequence, revision: c.Revision, active: !c.Suspended}
+	prefixes := []string{""}
+	if old.active && next.active {
+		prefixes = editedPrefixes(c.Edits)
+	}
+	if old.active {
+		r.schedule(old.list, prefixes)
+	}
+	aging := r.p.aging.begun
+	if r.replace(next); aging && old.active && next.active {
+		r.p.keepAging(old.list, prefixes)
+	}
+	if next.active {
+		r.schedule(next.list, prefixes)
+	}
+}
+
+// suspend deactivates the logged policies, which may be stale after entries were lost. p.mu is held for writing.
+func (r *replicaPolicies) suspend() {
+	l := *r.logged.Load()
+	l.active = false
+	r.replace(&l)
+}
+
+// editedPrefixes returns prefixes of all topic names that edits can affect.
+func editedPrefixes(edits []catalog.PolicyEdit) []string {
+	var selectors []protocol.Selector
+	for _, e := range edits {
+		if s, err := protocol.ParseSelector(e.Policy.Pattern); err == nil {
+			selectors = append(selectors, s)
+		}
+	}
+	return prefixesOf(selectors)
+}
+
+// enforce removes all events of a topic that the active policies do not keep. p.mu is held for writing.
+func (r *replicaPolicies) enforce(t *topics.Topic, now int64) {
+	r.catchUp(t)
+	r.p.enforceLimits(t, r.p.limitsOf(t), r.p.time, now)
+}
+
+// isLogged reports whether the log has ever had policies. Only then does a snapshot contain them.
+func (r *replicaPolicies) isLogged() bool { return r.logged.Load().sequence > 0 }
+
+// appendTo encodes the logged policies, if there are any, for a snapshot.
+func (r *replicaPolicies) appendTo(b []byte) []byte {
+	if !r.isLogged() {
+		return b
+	}
+	l := r.logged.Load()
+	c := command.PolicyChange{Sequence: l.sequence, Revision: l.revision, Suspended: !l.active, Edits: new(catalog.Catalog).PolicyEdits(l.list)}
+	return c.Append(b)
+}
+
+// read decodes what appendTo wrote, into a partition that is not shared yet.
+func (r *replicaPolicies) read(from *wire.BinaryReader) {
+	c := command.ReadPolicyChange(from)
+	r.set(&Policies{list: new(catalog.Catalog).EditPolicies(c.Edits, r.p.catalog()), sequence: c.Sequence, revision: c.Revision, active: !c.Suspended})
+}

@@ -1,0 +1,102 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/pushd/pushd/broker/segment"
+)
+
+// removedFile lists the segments that retention has removed but that the last snapshot may still name. A missing
+// segment that is not listed was lost: the replica is damaged. The first line is "pushd-removed 1 CRC".
+const removedFile = "removed"
+
+const removedHead = "pushd-removed 1 %08x\n"
+
+// removeSegments deletes the files of segments that are no longer in the partition. It lists them in removedFile first.
+// If that fails, the files stay until the next snapshot. p.files is held.
+func (p *Replica) removeSegments(list []*segment.Segment) {
+	if len(list) == 0 {
+		return
+	}
+	p.mu.Lock()
+	for _, s := range list {
+		if s.Len() > 0 { // no snapshot names an empty segment
+			p.removed = append(p.removed, filepath.Base(s.Path))
+		}
+	}
+	names := slices.Clone(p.removed)
+	p.mu.Unlock()
+	err := writeRemoved(p.dir, names)
+	for _, s := range list {
+		s.Close()
+		if err == nil {
+			segment.Remove(s.Path)
+			continue
+		}
+		p.mu.Lock()
+		p.replaced = append(p.replaced, s.Path)
+		p.mu.Unlock()
+	}
+}
+
+// Removed reports whether the last snapshot is complete without a file that it names: retention has removed the
+// segment, or the file is an index, which can be made again.
+func (p *Replica) Removed(name string) bool {
+	if filepath.Ext(name) == segment.IndexSuffix {
+		return true
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return slices.Contains(p.removed, name)
+}
+
+func writeRemoved(dir string, names []string) error {
+	body := strings.Join(names, "\n")
+	return segment.WriteSynced(filepath.Join(dir, removedFile), append(fmt.Appendf(nil, removedHead, crc32.Checksum([]byte(body), crcTable)), body...))
+}
+
+// readRemoved returns the names in removedFile, none if the file is missing or damaged. In that case a segment that
+// retention has removed counts as lost, but a lost one never counts as removed.
+func readRemoved(dir string) ([]string, error) {
+	b, err := os.ReadFile(filepath.Join(dir, removedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	head, body, _ := strings.Cut(string(b), "\n")
+	if body == "" || head+"\n" != fmt.Sprintf(removedHead, crc32.Checksum([]byte(body), crcTable)) {
+		return nil, nil
+	}
+	return strings.Split(body, "\n"), nil
+}
+
+// checkMissing returns an error if a missing segment was lost rather than removed by retention. In a snapshot from
+// another replica, retention has removed the missing ones there.
+func (p *Replica) checkMissing(missing []snapshotSegment, received bool) (err error) {
+	names := make([]string, len(missing))
+	for i, k := range missing {
+		names[i] = k.name
+	}
+	if p.removed = names; received {
+		return writeRemoved(p.dir, names)
+	}
+	known, err := readRemoved(p.dir)
+	if err != nil {
+		return err
+	}
+	for _, k := range missing {
+		if k.tracked && !slices.Contains(known, k.name) {
+			return fmt.Errorf("%s is missing, though retention did not remove it: %w", filepath.Join(p.dir, k.name), segment.ErrDamaged)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package replica
+
+import (
+	"io"
+	"path/filepath"
+	"slices"
+
+	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
+)
+
+// File is a file that belongs to a snapshot. Its first Size bytes do not change.
+type File struct {
+	Name, Path string
+	Size       int64
+}
+
+// Snapshot is a partition's state after one log entry: a small encoded part, and the segments as they were.
+type Snapshot struct {
+	partition *Replica
+	head      []byte         // the encoded state up to the topics
+	topics    []topics.Topic // copies; there may be a million, so they are encoded later
+	rest      []byte         // the encoded state after the topics
+	files     []File
+	segments  []*segment.Segment
+	growing   *segment.Segment // the segment that takes more records; nil if there is none
+	replaced  []string         // paths of files that compaction had replaced before
+	removed   []string         // names of files that retention had removed before
+	shareTo   string           // the directory of the child that starts from this snapshot; "" for a partition's own
+}
+
+// Snapshot captures the state. Only the apply goroutine calls it.
+func (p *Replica) Snapshot() (*Snapshot, error) {
+	p.policies.finish()
+	if s := p.growing(); s != nil {
+		if err := s.Flush(); err != nil {
+			return nil, err
+		}
+		if s.Ended() { // an idle partition has no entry that would begin the next segment
+			if err := p.beginSegment(); err != nil {
+				return nil, err
+			}
+		}
+	}
+	p.storeUnlogged()
+	p.mu.RLock() // readers go on
+	defer p.mu.RUnlock()
+	return p.capture(p.topics.Copy(), p.topics.Len()), nil
+}
+
+// capture copies the state, with a list that has count topics. p.mu is held, and all records are on file.
+func (p *Replica) capture(list []topics.Topic, count int) *Snapshot {
+	snapshot := &Snapshot{partition: p, replaced: slices.Clone(p.replaced), removed: slices.Clone(p.removed)}
+	for _, s := range p.segments {
+		if s.Len() == 0 {
+			continue // the next entry creates it again, under the same name
+		}
+		snapshot.segments = append(snapshot.segments, s)
+		snapshot.files = append(snapshot.files, File{filepath.Base(s.Path), s.Path, s.Size})
+		if !s.Full() {
+			snapshot.growing = s
+		}
+		if s.Sealed() {
+			path := segment.IndexPath(s.Path)
+			snapshot.files = append(snapshot.files, File{filepath.Base(path), path, s.IndexSize()})
+		}
+	}
+	snapshot.head, snapshot.topics, snapshot.rest = p.encodeHead(count), list, p.encodeRest(snapshot.segments)
+	return snapshot
+}
+
+// Files returns the segments, and the index files of those that are sealed.
+func (s *Snapshot) Files() []File { return s.files }
+
+// Persist makes the segments durable and then writes the state.
+func (s *Snapshot) Persist(w io.Writer) error {
+	for _, g := range s.segments {
+		if err := g.Sync(g != s.growing); err != nil {
+			return err
+		}
+	}
+	if s.shareTo != "" {
+		if err := s.share(); err != nil {
+			return err
+		}
+	} else if len(s.segments) > 0 {
+		if err := segment.SyncDir(filepath.Dir(s.segments[0].Path)); err != nil {
+			return err
+		}
+	}
+	return writeState(w, s.head, s.topics, s.rest)
+}
+
+// Committed is called when the snapshot has replaced the last one. It removes the files that only the last one named.
+func (s *Snapshot) Committed() {
+	p := s.partition
+	p.removeReplaced(s.replaced)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.removed = slices.DeleteFunc(p.removed, func(name string) bool { return slices.Contains(s.removed, name) })
+}
+
+// Release drops the state.
+func (s *Snapshot) Release() { s.head, s.topics, s.rest, s.segments = nil, nil, nil, nil }

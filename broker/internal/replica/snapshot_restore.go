@@ -1,0 +1,231 @@
+package replica
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
+)
+
+const maxStateBytes = 4 << 30
+
+// SegmentPath returns the path of a segment with the given file name.
+func (p *Replica) SegmentPath(name string) string { return filepath.Join(p.dir, name) }
+
+// Restore replaces the state by a snapshot's. dir holds the segments, which are moved into place; it is "" if they are
+// in place.
+func (p *Replica) Restore(state io.Reader, dir string) error {
+	b, err := io.ReadAll(bufio.NewReader(io.LimitReader(state, maxStateBytes)))
+	if err != nil {
+		return fmt.Errorf("read the snapshot: %w", err)
+	}
+	next := New(Options{ID: p.id, Dir: p.dir, Catalog: p.catalog, Guarded: p.policies.guarded, Has: p.has, Now: p.now})
+	segments, err := next.decodeState(b)
+	if err != nil {
+		return err
+	}
+	p.files.Lock()
+	defer p.files.Unlock()
+	if err := p.receiveFiles(dir, segments); err != nil {
+		return err
+	}
+	inherited := p.inheritedIDs.Swap(nil)
+	if err := next.inheritIDs(inherited, dir); err != nil {
+		return err
+	}
+	missing, err := next.openSegments(segments, inherited.verified())
+	if err == nil {
+		err = next.checkMissing(missing, dir != "")
+	}
+	if err != nil {
+		next.Close()
+		return err
+	}
+	next.forgetMissing(missing)
+	if len(missing) > 0 && next.policies.held() {
+		next.policies.unlogged.note(next.lostUpTo) // a sweep may have removed them after the snapshot
+	}
+	next.becomeChild()
+	p.replaceState(next)
+	return nil
+}
+
+// replaceState takes over the state of another partition value, and wakes all readers.
+func (p *Replica) replaceState(next *Replica) {
+	p.mu.Lock()
+	for _, s := range p.segments {
+		s.Close()
+	}
+	p.lineage.Store(next.lineage.Load())
+	p.replicatedState = next.replicatedState
+	p.removed, p.replaced, p.tail, p.written = next.removed, next.replaced, tail{}, 0
+	p.recentLosses = topics.Losses{Since: next.lostUpTo}
+	p.aging, p.limits = aging{}, nil
+	p.policies.set(next.policies.logged.Load())
+	p.policies.unlogged = next.policies.unlogged
+	p.erasure.restored(p)
+	p.collectReached()
+	p.mu.Unlock()
+	p.wake()
+	p.wakeEveryone()
+}
+
+// receiveFiles moves segments that came from another replica into place.
+func (p *Replica) receiveFiles(dir string, segments []snapshotSegment) error {
+	if dir == "" {
+		return nil
+	}
+	if err := os.MkdirAll(p.dir, 0o700); err != nil {
+		return err
+	}
+	for _, k := range segments {
+		if k.name != filepath.Base(k.name) || !strings.HasSuffix(k.name, segment.Suffix) {
+			return fmt.Errorf("snapshot names the file %q: %w", k.name, segment.ErrDamaged)
+		}
+		err := os.Rename(filepath.Join(dir, k.name), filepath.Join(p.dir, k.name))
+		if os.IsNotExist(err) { // it was moved before a crash, or retention has removed it at the sender
+			if err := removeShorter(filepath.Join(p.dir, k.name), k.size); err != nil {
+				return err
+			}
+			continue
+		}
+		index := segment.IndexPath(k.name)
+		if err == nil {
+			err = os.Remove(filepath.Join(p.dir, index)) // the index of this replica's own segment
+		}
+		if err == nil || os.IsNotExist(err) {
+			err = os.Rename(filepath.Join(dir, index), filepath.Join(p.dir, index))
+		}
+		if err != nil && !os.IsNotExist(err) {
+			return err
+		}
+	}
+	return segment.SyncDir(p.dir)
+}
+
+// removeShorter removes this replica's own segment if it is shorter than the snapshot says. The rest is not available
+// any more.
+func removeShorter(path string, size int64) error {
+	info, err := os.Stat(path)
+	if err == nil && info.Size() < size {
+		err = os.Remove(path)
+	}
+	if os.IsNotExist(err) {
+		return nil
+	}
+	return err
+}
+
+// openSegments opens the segments of the snapshot and removes all other files. It returns the segments that are missing.
+func (p *Replica) openSegments(segments []snapshotSegment, verified segment.Verified) (missing []snapshotSegment, err error) {
+	defer func() {
+		for _, s := range p.segments {
+			if err != nil {
+				s.Close()
+			}
+		}
+	}()
+	known, l := map[string]bool{}, p.lineage.Load()
+	for i, k := range segments {
+		ended := i < len(segments)-1 || k.final <= l.shared || l.isFrozen()
+		if err := segment.Unshare(filepath.Join(p.dir, k.name), k.size, !ended); err != nil {
+			return nil, err
+		}
+		s, err := verified.Open(filepath.Join(p.dir, k.name), k.size, p.topics.SlotOf)
+		if errors.Is(err, os.ErrNotExist) {
+			missing = append(missing, k)
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		if ended {
+			s.End() // if it ended early, its checksum must not be compared
+		}
+		s.Live, s.LiveBytes = k.live, k.liveBytes
+		if s.Final = max(s.Final, k.final); s.Sparse() && s.Final > l.shared { // a split alone drops none of its own records
+			p.unindexed = max(p.unindexed, s.Final)
+		}
+		known[k.name], known[segment.IndexPath(k.name)] = true, true
+		p.segments = append(p.segments, s)
+	}
+	return missing, p.removeOthers(known)
+}
+
+func (p *Replica) removeOthers(known map[string]bool) error {
+	entries, err := os.ReadDir(p.dir)
+	if err != nil && !os.IsNotExist(err) {
+		return err
+	}
+	for _, e := range entries {
+		ours := slices.Contains([]string{segment.Suffix, segment.IndexSuffix, ".tmp"}, filepath.Ext(e.Name()))
+		if ours && !known[e.Name()] {
+			if err := os.Remove(filepath.Join(p.dir, e.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// forgetMissing has topics forget the events of segments that retention removed after the snapshot was taken.
+func (p *Replica) forgetMissing(missing []snapshotSegment) {
+	begin := p.position
+	if len(p.segments) > 0 {
+		begin = p.segments[0].First - 1
+	}
+	p.unindexed = max(p.unindexed, begin)
+	if len(missing) == 0 {
+		return
+	}
+	p.unindexed = max(p.unindexed, missing[len(missing)-1].final)
+	for t := range p.topics.All() {
+		if t.Exists() && p.countRecords(t, t.RetainedAfter(), p.position) < t.Events() {
+			p.forgetUpTo(t, p.lostPrefix(t))
+		}
+	}
+}
+
+// lostPrefix returns the position up to which a topic has lost its events. Retention removes a topic's oldest events,
+// so its newest ones are left: from the first record whose offset fits the number of records after it. Records before
+// that were removed, too, though their segment may still be there.
+func (p *Replica) lostPrefix(t *topics.Topic) uint64 {
+	var left []segment.Span
+	p.eachOf(t, t.RetainedAfter(), func(s *segment.Segment, i int) bool {
+		left = append(left, s.Span(i))
+		return true
+	})
+	kept := sort.Search(len(left), func(i int) bool {
+		r, err := left[i].Read()
+		return err == nil && r.Offset == t.Last-uint64(len(left)-1-i)
+	})
+	if kept == len(left) {
+		return t.LastPosition
+	}
+	return left[kept].Position - 1
+}
+
+// forgetUpTo removes a topic's events up to a position from the state. Some of them are missing already.
+func (p *Replica) forgetUpTo(t *topics.Topic, upTo uint64) {
+	t.Bytes = 0
+	p.eachOf(t, t.RetainedAfter(), func(s *segment.Segment, i int) bool {
+		if w := s.Span(i); w.Position <= upTo {
+			s.Release(w)
+		} else {
+			t.Bytes += uint64(w.Size())
+		}
+		return true
+	})
+	t.First, t.RemovedUpTo = t.Last+1-p.countRecords(t, upTo, p.position), max(t.RemovedUpTo, min(upTo, t.LastPosition))
+	t.RemovedAt = topics.Removal(max(p.now().UnixNano(), p.time)) // or earlier, which is not known
+	p.lostUpTo = max(p.lostUpTo, t.RemovedUpTo)
+	p.topics.NoteLost(t, t.RemovedUpTo)
+}

@@ -1,0 +1,235 @@
+package replica
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// A snapshot's state is: version, counters, topics, deleted topics, tombstones, event ids, producers, segments,
+// consumers, a trailer, and a checksum of all that.
+//
+// The trailer is the position of a lost quorum, then the byte 1, which says that the writer maintains removedFile.
+// Release b280477 omits that byte, and also the position if it is 0.
+
+const (
+	stateVersion      = 2
+	stateWithPolicies = 3    // version 2, then the policies; written only if the log has had any
+	stateWithFlags    = 4    // version 2, then flags and their parts; written only if a flag other than hasPolicies is set
+	stateChunk        = 1024 // topics that are written at once
+)
+
+// Flags of state version 4. The parts that they announce follow in this order.
+const (
+	hasPolicies  = 1 << iota
+	hasExtended  // events with a sender or an end were stored; it has no part
+	hasForgotten // patterns that cover the topics whose tombstones were dropped
+	hasLineage   // the partition was split, or is frozen for a split
+	hasUnlogged  // the position of the last removal that does not follow from the log
+	stateFlagsEnd
+)
+
+// stateFlags returns what the state has beyond version 2. p.mu is held.
+func (p *Replica) stateFlags() byte {
+	flags := hasPolicies*wire.Bit(p.policies.isLogged()) | hasExtended*wire.Bit(p.extended) | hasForgotten*wire.Bit(p.tombstones.Dropped.Stored) |
+		hasLineage*wire.Bit(p.lineage.Load().isUsed())
+	if u := p.policies.unlogged; u.stored || u.upTo > 0 && flags > hasPolicies {
+		flags |= hasUnlogged
+	}
+	return flags
+}
+
+// decodeOptional reads what follows the trailer in versions 3 and 4.
+func (p *Replica) decodeOptional(version byte, r *wire.BinaryReader) error {
+	flags := byte(hasPolicies)
+	if version == stateWithFlags {
+		flags = r.Byte()
+	}
+	if flags >= stateFlagsEnd {
+		return fmt.Errorf("partition %d: snapshot with unknown flags %#x; start it with the version that wrote it", p.id, flags)
+	}
+	if flags&hasPolicies != 0 {
+		p.policies.read(r)
+	}
+	if flags&hasForgotten != 0 {
+		p.tombstones.Dropped.Read(r)
+	}
+	if flags&hasLineage != 0 {
+		p.lineage.Store(readLineage(r))
+	}
+	if flags&hasUnlogged != 0 {
+		p.policies.unlogged.upTo, p.policies.unlogged.stored = r.Uvarint(), true
+	}
+	p.extended = flags&hasExtended != 0
+	return nil
+}
+
+var crcTable = crc32.MakeTable(crc32.Castagnoli)
+
+// snapshotSegment describes a segment in a snapshot.
+type snapshotSegment struct {
+	name      string
+	size      int64
+	final     uint64 // position
+	live      int
+	liveBytes int64
+	tracked   bool // its removal by retention would be listed in removedFile
+}
+
+// encodeHead encodes what comes before the topics. p.mu is held.
+func (p *Replica) encodeHead(topicCount int) []byte {
+	b := []byte{stateVersion}
+	if flags := p.stateFlags(); flags > hasPolicies {
+		b[0] = stateWithFlags
+	} else if flags == hasPolicies {
+		b[0] = stateWithPolicies
+	}
+	b = wire.AppendUvarints(b, p.position, p.entry, uint64(p.time), p.forgotten, p.forgottenAt, p.unindexed, uint64(topicCount))
+	return b
+}
+
+// encodeRest encodes what comes after the topics. p.mu is held.
+func (p *Replica) encodeRest(segments []*segment.Segment) []byte {
+	b := make([]byte, 0, p.dedupe.Size())
+	b = binary.AppendUvarint(b, uint64(len(p.deletedTopics)))
+	for _, name := range p.deletedTopics {
+		b = wire.AppendBytes(b, name)
+	}
+	b = p.tombstones.Append(b)
+	b = p.producers.Append(p.dedupe.Append(b))
+	b = binary.AppendUvarint(b, uint64(len(segments)))
+	for _, s := range segments {
+		b = wire.AppendBytes(b, filepath.Base(s.Path))
+		b = wire.AppendUvarints(b, uint64(s.Size), s.Final, uint64(s.Live), uint64(s.LiveBytes))
+	}
+	b = p.consumers.Append(b)
+	b = append(binary.AppendUvarint(b, p.lostQuorum), 1)
+	flags := p.stateFlags()
+	if flags > hasPolicies {
+		b = append(b, flags)
+	}
+	b = p.lineage.Load().appendTo(p.tombstones.Dropped.Append(p.policies.appendTo(b)))
+	if flags&hasUnlogged != 0 {
+		b = binary.AppendUvarint(b, p.policies.unlogged.upTo)
+	}
+	return b
+}
+
+// writeState writes a state with its checksum. It encodes some topics at a time.
+func writeState(w io.Writer, head []byte, list []topics.Topic, rest []byte) error {
+	sum := uint32(0)
+	write := func(b []byte) error {
+		sum = crc32.Update(sum, crcTable, b)
+		_, err := w.Write(b)
+		return err
+	}
+	if err := write(head); err != nil {
+		return err
+	}
+	var room []byte
+	for chunk := range slices.Chunk(list, stateChunk) {
+		room = room[:0]
+		for i := range chunk {
+			if t := &chunk[i]; t.Name != "" { // else the slot is free
+				room = t.AppendTo(room)
+			}
+		}
+		if err := write(room); err != nil {
+			return err
+		}
+	}
+	if err := write(rest); err != nil {
+		return err
+	}
+	_, err := w.Write(binary.LittleEndian.AppendUint32(nil, sum))
+	return err
+}
+
+func checkStateVersion(v byte) error {
+	if v < stateVersion || v > stateWithFlags {
+		return fmt.Errorf("snapshot of version %d, this pushd reads version %d to %d; start it with the version that wrote it", v, stateVersion, stateWithFlags)
+	}
+	return nil
+}
+
+// decodeState reads the state into a new partition, and returns the segments that it names.
+func (p *Replica) decodeState(b []byte) ([]snapshotSegment, error) {
+	if len(b) < 5 || crc32.Checksum(b[:len(b)-4], crcTable) != binary.LittleEndian.Uint32(b[len(b)-4:]) {
+		return nil, fmt.Errorf("partition %d: snapshot: %w", p.id, segment.ErrDamaged)
+	}
+	r := wire.NewBinaryReader(b[:len(b)-4])
+	if err := checkStateVersion(r.Byte()); err != nil {
+		return nil, fmt.Errorf("partition %d: %w", p.id, err)
+	}
+	p.position, p.entry, p.time = r.Uvarint(), r.Uvarint(), int64(r.Uvarint())
+	p.forgotten, p.forgottenAt, p.unindexed = r.Uvarint(), r.Uvarint(), r.Uvarint()
+	for range r.Count(1<<30, 9) {
+		p.lostUpTo = max(p.lostUpTo, p.topics.Read(r).LostUpTo())
+	}
+	for range r.Count(topics.MaxTombstones, 2) {
+		p.deletedTopics = append(p.deletedTopics, r.Text(protocol.MaxTopicBytes))
+	}
+	if p.tombstones.Read(r); p.forgotten > 0 {
+		p.tombstones.Dropped.Add("**") // unless the state names them
+	}
+	for _, t := range p.tombstones.ByName {
+		p.lostUpTo = max(p.lostUpTo, t.LostUpTo())
+	}
+	p.dedupe.Read(r)
+	p.producers.Read(r)
+	segments := make([]snapshotSegment, r.Count(1<<20, 5))
+	for i := range segments {
+		segments[i] = snapshotSegment{
+			name: r.Text(maxFileNameBytes), size: int64(r.Uvarint()), final: r.Uvarint(),
+			live: int(r.Uvarint()), liveBytes: int64(r.Uvarint()),
+		}
+	}
+	p.consumers.Read(r)
+	if len(r.Rest()) > 0 {
+		p.lostQuorum = r.Uvarint()
+	}
+	for i := range segments {
+		segments[i].tracked = len(r.Rest()) > 0
+	}
+	if b[0] >= stateWithPolicies {
+		r.Byte() // the end of the trailer
+		if err := p.decodeOptional(b[0], r); err != nil {
+			return nil, err
+		}
+	}
+	p.lostUpTo = max(p.lostUpTo, p.forgotten, p.lostQuorum)
+	return segments, r.Err()
+}
+
+// StateTime returns the time of the newest event in a [PartitionSnapshot]'s state, in nanoseconds since 1970.
+func StateTime(state io.ByteReader) (int64, error) {
+	version, err := state.ReadByte()
+	if err != nil {
+		return 0, fmt.Errorf("snapshot: %w", err)
+	}
+	if err := checkStateVersion(version); err != nil {
+		return 0, err
+	}
+	var v uint64
+	for range 3 { // position, entry, time: as encodeHead writes them
+		if v, err = binary.ReadUvarint(state); err != nil {
+			return 0, fmt.Errorf("snapshot: %w", err)
+		}
+	}
+	return int64(v), nil
+}
+
+// HasApplicationFormat reports whether nodes below peer protocol version 6 cannot read the replica.
+func (p *Replica) HasApplicationFormat() bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.stateFlags() > hasPolicies || p.extendedLog
+}

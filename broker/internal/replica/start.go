@@ -1,0 +1,185 @@
+package replica
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// StartPoint is where a reader begins in a partition.
+type StartPoint struct {
+	Position uint64
+	Limits   Start
+	Seen     uint64 // offset of the last event up to there, if the reader follows one topic
+}
+
+// FindStart returns the position of a start that is not a cursor.
+func (p *Replica) FindStart(start wire.Start, selectors []protocol.Selector) StartPoint {
+	since, topic := uint64(p.now().UnixNano()), OnlyTopic(selectors)
+	if start.Kind == wire.StartLast && topic == "" {
+		p.mu.RLock()
+		ended := p.endAt(start.Time)
+		p.mu.RUnlock()
+		at := p.lastEvents(selectors, ended, uint64(start.N))
+		at.Limits.Since, at.Limits.Last = since, LastOf(start)
+		return at
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	at := StartPoint{Limits: Start{Began: p.position, Since: since, Last: LastOf(start)}}
+	switch start.Kind {
+	case wire.StartLatest:
+		at.Position = p.position
+	case wire.StartTime:
+		at.Position = p.positionBefore(start.Time.UnixNano())
+	case wire.StartOffset:
+		at.Position = p.positionBeforeOffset(topic, uint64(start.N))
+	case wire.StartLast:
+		at.Limits.Began = p.endAt(start.Time)
+		at.Position = at.Limits.Began
+		if t := p.topics.Find(topic); t != nil {
+			if _, position, ok := p.firstOfLast(t, uint64(start.N), at.Limits.Began); ok {
+				at.Position = position - 1
+			}
+		}
+	}
+	if topic == "" {
+		return at
+	}
+	t := p.known(topic)
+	if start.Kind != wire.StartLatest { // events that were lost before the reader began are no gap for it
+		at.Position = max(at.Position, p.lostBefore(t))
+	}
+	if t != nil && t.Exists() {
+		at.Seen = t.Last - p.countRecords(t, at.Position, p.position)
+	}
+	return at
+}
+
+// endAt returns where the log ended at a time, or where it ends if the time is zero. p.mu is held.
+func (p *Replica) endAt(at time.Time) uint64 {
+	if at.IsZero() {
+		return p.position
+	}
+	return p.positionBefore(at.UnixNano())
+}
+
+// LastOf returns how many of each topic's last events a start asks for, 0 if it asks for all.
+func LastOf(start wire.Start) uint32 {
+	if start.Kind != wire.StartLast {
+		return 0
+	}
+	return uint32(min(start.N, math.MaxUint32))
+}
+
+// lostBefore returns the position up to which a topic's events can no longer be read. t is nil if nothing is known of
+// the topic.
+func (p *Replica) lostBefore(t *topics.Topic) uint64 {
+	switch {
+	case t == nil:
+		return p.forgotten
+	case !t.Exists():
+		return t.Deleted()
+	}
+	return t.RetainedAfter()
+}
+
+// positionBefore returns the position of the last event that is older than a time. p.mu is held.
+func (p *Replica) positionBefore(ns int64) uint64 {
+	for _, s := range slices.Backward(p.segments) {
+		if n := s.Before(ns); n > 0 {
+			return s.Position(n - 1)
+		}
+	}
+	if len(p.segments) > 0 {
+		return p.segments[0].First - 1
+	}
+	return p.position
+}
+
+// positionOfOffset returns the position of one of a topic's retained events. It counts back from the last one.
+func (p *Replica) positionOfOffset(t *topics.Topic, offset uint64) uint64 {
+	back, indexed := int(t.Last-offset), t.Indexed()
+	for _, s := range slices.Backward(p.segments) {
+		i, left, ok := s.FromEnd(indexed, back)
+		if ok {
+			return s.Position(i)
+		}
+		back = left
+	}
+	return p.position + 1
+}
+
+// lastEvents returns the start of a reader that wants the last n events of each topic. ended is where the log ended
+// when the reader began.
+func (p *Replica) lastEvents(selectors []protocol.Selector, ended, n uint64) StartPoint {
+	p.searching.Lock()
+	defer p.searching.Unlock()
+	out := StartPoint{Position: ended, Limits: Start{Began: ended}}
+	p.eachRetaining(selectors, func(t *topics.Topic) {
+		if _, position, ok := p.firstOfLast(t, n, ended); ok {
+			out.Position = min(out.Position, position-1)
+		}
+	})
+	return out
+}
+
+// firstOfLast returns the oldest of the last n events that a topic had when the log ended at a position. ok is false if
+// there is none that is still retained. p.mu is held.
+func (p *Replica) firstOfLast(t *topics.Topic, n, ended uint64) (offset, position uint64, ok bool) {
+	if n == 0 || !t.Exists() || t.Epoch > ended {
+		return 0, 0, false
+	}
+	last := p.lastOffsetAt(t, ended)
+	if last < t.First {
+		return 0, 0, false
+	}
+	if offset = max(t.First, last+1-min(n, last)); offset == t.Last {
+		return offset, t.LastPosition, true
+	}
+	return offset, p.positionOfOffset(t, offset), true
+}
+
+// Start say which events after the start the reader did not ask for. They apply until the reader has reached the
+// end of the log.
+type Start struct {
+	Began uint64 // where the log ended when the reader began
+	Since uint64 // when that was, in nanoseconds since 1970
+	Last  uint32 // how many of each topic's last events the reader asked for; 0: all
+}
+
+func (l *Start) Any() bool { return l.Began != 0 || l.Last != 0 }
+
+// OnlyTopic returns the topic if the selectors are a single one, else "".
+func OnlyTopic(selectors []protocol.Selector) string {
+	if len(selectors) != 1 || selectors[0].Pattern() {
+		return ""
+	}
+	return selectors[0].String()
+}
+
+// Hides reports whether the events of a gap were lost before the start, so that the gap is not for the subscriber. One
+// that names the topic began after all events that were lost by then, so only a gap of unknown size can be hidden.
+func (l *Start) Hides(g *Gap, named bool) bool {
+	if named && g.To > 0 || g.Until > l.Began {
+		return false
+	}
+	return g.Ended <= l.Began && g.Lost.Before(l.Began, l.Since)
+}
+
+// positionBeforeOffset returns the position from which a read begins at an offset, or at the oldest retained event if
+// that is later. p.mu is held.
+func (p *Replica) positionBeforeOffset(topic string, offset uint64) uint64 {
+	switch t := p.topics.Find(topic); {
+	case t == nil || !t.Exists() || offset <= t.First:
+		return 0
+	case offset > t.Last:
+		return p.position
+	default:
+		return p.positionOfOffset(t, offset) - 1
+	}
+}

@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/dedupe"
+	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
+)
+
+// replicatedState is what a partition's log determines and a snapshot restores. [Partition.mu] guards it. The logged
+// policies and the [lineage] are replicated too, but are read without that lock.
+type replicatedState struct {
+	position uint64 // of the last event
+	time     int64  // of the last event
+	entry    uint64 // index of the last log entry that was applied
+
+	topics        *topics.Table
+	deletedTopics []string // oldest first
+	tombstones    *topics.Tombstones
+	dedupe        *dedupe.IDs
+	producers     *dedupe.Producers
+	consumers     consumer.Set
+	segments      []*segment.Segment
+
+	lostUpTo  uint64 // position of the newest event, of any topic, that can no longer be read
+	unindexed uint64 // up to this position, records may be missing in the index
+	// Up to the position forgotten, topics had events of which nothing is remembered. A reader from before is told that
+	// it may have missed some.
+	forgotten   uint64
+	forgottenAt uint64 // where the log ended when forgotten was last raised
+	lostQuorum  uint64 // position at which the partition continued without its quorum; 0: never
+
+	extended bool // an event with a sender or an end was stored, which needs state version 4
+}
+
+func newReplicatedState() replicatedState {
+	return replicatedState{
+		topics: topics.NewTable(), tombstones: topics.NewTombstones(), dedupe: dedupe.NewIDs(), producers: dedupe.NewProducers(),
+		consumers: consumer.Set{},
+	}
+}

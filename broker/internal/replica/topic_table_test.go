@@ -1,0 +1,55 @@
+package replica
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+
+	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/protocol"
+)
+
+// topicBytes is the heap that a replica takes for each of n topics with one event.
+func topicBytes(t testing.TB, n int) float64 {
+	p := bare(t) // no housekeeping, which would take memory meanwhile
+	before := heapBytes()
+	for i, index := 0, uint64(1); i < n; index++ {
+		entry := command.AppendPublishHead(nil, 1, 0, 1000)
+		for range 1000 {
+			entry = command.AppendProposal(entry, &command.Proposal{Event: protocol.Event{Topic: fmt.Sprintf("sensors.%07d.state", i), ID: "0193a5c0-7b1e-7cc3-98c4-dc0c0c07398f", Data: make([]byte, 256)}})
+			i++
+		}
+		p.Apply(index, entry)
+	}
+	if err := p.tidySegments(); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.segments[len(p.segments)-1].Flush(); err != nil {
+		t.Fatal(err)
+	}
+	p.tail.evict(0)
+	after := heapBytes()
+	runtime.KeepAlive(p)
+	return (float64(after) - float64(before)) / float64(n)
+}
+
+func TestATopicWithOneEventTakesLessThan200Bytes(t *testing.T) {
+	if got := topicBytes(t, 200_000); got > 200 {
+		t.Errorf("a topic with one event takes %.0f bytes of heap, want at most 200", got)
+	}
+}
+
+func BenchmarkTopics(b *testing.B) {
+	for b.Loop() {
+		b.ReportMetric(topicBytes(b, 1_000_000), "B/topic")
+	}
+}
+
+// heapBytes is what the live heap takes.
+func heapBytes() uint64 {
+	runtime.GC()
+	runtime.GC() // what pools hold lasts for one
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.HeapAlloc
+}

@@ -1,0 +1,121 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pushd/pushd/broker/matching"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+)
+
+// eachNamed visits the topics whose names begin with prefix and come after another name, in order, until f returns
+// false. f holds p.mu for reading. There may be a million topics, so the lock is released after every few of them:
+// events may be applied between two calls of f.
+func (p *Replica) eachNamed(prefix, after string, f func(*topics.Topic) bool) {
+	for from, more := max(prefix, after), true; more; {
+		more = false
+		p.mu.RLock()
+		seen := 0
+		p.topics.Ascend(from, func(t *topics.Topic) bool {
+			switch {
+			case !strings.HasPrefix(t.Name, prefix):
+				return false
+			case seen == scanTopics:
+				from, more = t.Name, true
+				return false
+			}
+			seen++
+			return t.Name <= after || f(t)
+		})
+		p.mu.RUnlock()
+	}
+}
+
+// eachMatching visits the topics that selectors cover, under the lock like eachNamed.
+func (p *Replica) eachMatching(selectors []protocol.Selector, f func(*topics.Topic)) {
+	p.eachSelected(selectors, f, func(prefix string, visit func(*topics.Topic)) {
+		p.eachNamed(prefix, "", func(t *topics.Topic) bool {
+			visit(t)
+			return true
+		})
+	})
+}
+
+// eachRetaining is eachMatching, but may skip topics without events.
+func (p *Replica) eachRetaining(selectors []protocol.Selector, f func(*topics.Topic)) {
+	p.eachSelected(selectors, f, func(prefix string, visit func(*topics.Topic)) {
+		for from, more := "", true; more; more = from != "" {
+			p.mu.RLock()
+			from = p.topics.EachRetaining(prefix, from, scanTopics, visit)
+			p.mu.RUnlock()
+		}
+	})
+}
+
+// eachSelected calls f with the named topics, and with those of the patterns that below finds.
+func (p *Replica) eachSelected(selectors []protocol.Selector, f func(*topics.Topic), below func(prefix string, visit func(*topics.Topic))) {
+	var patterns []protocol.Selector
+	for _, sel := range selectors {
+		if sel.Pattern() {
+			patterns = append(patterns, sel)
+		}
+	}
+	for _, prefix := range prefixesOf(patterns) {
+		below(prefix, func(t *topics.Topic) {
+			if matching.Covers(patterns, t.Name) {
+				f(t)
+			}
+		})
+	}
+	for _, sel := range selectors {
+		if !sel.Pattern() && !matching.Covers(patterns, sel.String()) {
+			p.mu.RLock()
+			if t := p.topics.Find(sel.String()); t != nil {
+				f(t)
+			}
+			p.mu.RUnlock()
+		}
+	}
+}
+
+// prefixesOf lists the beginnings of the topics that patterns cover. No prefix in the list begins with another one.
+func prefixesOf(patterns []protocol.Selector) (list []string) {
+	for _, sel := range patterns {
+		prefix, _, _ := strings.Cut(sel.String(), "*")
+		list = append(list, prefix)
+	}
+	slices.Sort(list)
+	kept := list[:0]
+	for _, prefix := range list {
+		if len(kept) == 0 || !strings.HasPrefix(prefix, kept[len(kept)-1]) {
+			kept = append(kept, prefix)
+		}
+	}
+	return kept
+}
+
+// List describes the topic of a name or, if that is "", at most limit topics that begin with prefix and come after
+// another name, in order.
+func (p *Replica) List(name, prefix, after string, limit int) []protocol.TopicInfo {
+	list := []protocol.TopicInfo{}
+	add := func(t *topics.Topic) bool {
+		if t.Exists() && len(list) < limit {
+			list = append(list, protocol.TopicInfo{
+				Topic: t.Name, Partition: p.id, Epoch: p.epochOf(t), FirstOffset: t.First, LastOffset: t.Last,
+				Events: t.Events(), Bytes: t.Bytes, Ended: t.Ended(),
+			})
+		}
+		return len(list) < limit
+	}
+	if name == "" {
+		p.eachNamed(prefix, after, add)
+		return list
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if t := p.topics.Find(name); t != nil {
+		add(t)
+	}
+	return list
+}

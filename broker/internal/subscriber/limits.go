@@ -1,0 +1,30 @@
+package subscriber
+
+import "time"
+
+// Reading.
+const (
+	registryShards   = 256                    // of the registry of readers
+	MaxSkippedTopics = 50_000                 // entries in the skip list that a node before protocol 5 sends
+	maxReasonBytes   = 255                    // of a gap from another node
+	settleTimeout    = time.Second            // for which a reader waits for acknowledged events
+	routingPause     = 20 * time.Millisecond  // between looks for a newer routing table
+	remoteRetry      = 200 * time.Millisecond // after a question that no replica has answered
+	backwardTimeout  = 10 * time.Second       // of one backward page
+)
+
+// Cursors.
+const (
+	maxNarrowPositions = 32   // a cursor with more positions uses the wide encoding, which is more compact
+	MaxCursorText      = 3500 // characters that leave room for other headers in a response head of 4 KiB
+)
+
+// Ephemeral events.
+const (
+	maxLiveBytes     = 32 << 20 // queued for one subscription
+	maxNodeLiveBytes = 64 << 20 // queued for all subscriptions of a node
+	maxLivePulls     = 128      // consecutive pulls of ephemeral events after which stored events get a turn
+	liveRecordBytes  = 256      // memory of an event besides its contents
+	liveHeaderBytes  = 32       // the same for one of its headers
+	liveSlotBytes    = 8        // the same for its place in one queue
+)

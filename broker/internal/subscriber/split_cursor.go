@@ -1,0 +1,188 @@
+package subscriber
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/feed"
+	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// A child shares its parent's positions up to the split, so a position in the parent is valid in the child. That is
+// exact because no subscriber reads a replica whose topics differ from those that its routing table expects.
+
+// inheritPositions gives a cursor text positions in the partitions that are newer than all that it names. Its issuer
+// may have known some of them; then they have none of its topics, and the positions go unused.
+func inheritPositions(current *catalog.Catalog, text *wire.Cursor) {
+	for _, s := range current.Splits {
+		if n := len(text.Partitions); n == 0 || s.Child <= text.Partitions[n-1].Partition {
+			continue
+		}
+		parent := current.Routing().Parent(s.Child)
+		for _, c := range text.Partitions {
+			if c.Partition == parent {
+				c.Partition, c.Position, c.Began = s.Child, min(c.Position, s.Position), min(c.Began, s.Position)
+				text.Partitions = append(text.Partitions, c)
+			}
+		}
+		text.Removed = inheritRemoved(text.Removed, parent, s)
+	}
+}
+
+func inheritRemoved(list removedMarks, parent uint16, s catalog.Split) removedMarks {
+	for _, m := range list {
+		if m.Partition == parent && !isDoubt(m) {
+			m.Partition, m.Position = s.Child, min(m.Position, s.Position)
+			if isDeferral(m) && m.Fingerprint>>markFlagBits < replica.FirstReplicaID {
+				m.Fingerprint &= markUnindexed // the child has its own log
+			}
+			list = append(list, m)
+		}
+	}
+	return list
+}
+
+// routing returns the table that the cursors are for.
+func (r *readState) routing() catalog.Routing {
+	return catalog.Routing{Base: r.hub.node.Catalog().Routing().Base, Splits: int(r.splits)}
+}
+
+// isOutdated reports whether updateRouting has work to do.
+func (r *readState) isOutdated() bool {
+	if r.isDeferred() {
+		return r.preparation.isDone()
+	}
+	return int(r.splits) < len(r.hub.node.Catalog().Splits)
+}
+
+// updateRouting applies the splits that the cursors lack.
+func (r *readState) updateRouting() {
+	if !r.isOutdated() {
+		return
+	}
+	current := r.hub.node.Catalog()
+	if r.isDeferred() {
+		r.resumeDeferred(current)
+		return
+	}
+	for _, s := range current.Splits[r.splits:] {
+		r.splits++
+		r.splitCursors(s)
+	}
+	slices.SortStableFunc(r.cursors, compareCursors)
+}
+
+// splitCursors replaces each cursor in the parent by one for each side that has some of its selectors. It makes new values,
+// because a running preparation refers to the old ones.
+func (r *readState) splitCursors(s catalog.Split) {
+	routing, old := r.routing(), r.cursors
+	parent := routing.Parent(s.Child)
+	r.cursors, r.removed = nil, inheritRemoved(r.removed, parent, s)
+	for _, c := range old {
+		if c.partition != parent {
+			r.cursors = append(r.cursors, c)
+			continue
+		}
+		if c.cancelFetch(); c.start != nil {
+			r.preparation.cancel()
+			r.preparation = nil
+		}
+		child := *c
+		child.partition, child.position, child.limits.Began = s.Child, min(c.position, s.Position), min(c.limits.Began, s.Position)
+		for _, side := range []partitionCursor{*c, child} {
+			members := slices.DeleteFunc(slices.Clone(c.members), func(i int) bool {
+				return !r.selectors[i].Pattern() && !routing.Shard(side.partition).Owns(r.selectors[i].String())
+			})
+			if len(members) > 0 {
+				r.addCursor(side, members)
+			}
+		}
+	}
+}
+
+// isDeferred reports whether the subscription has no cursors, because its text names a partition that this node does
+// not know yet.
+func (r *readState) isDeferred() bool { return r.preparation != nil && r.preparation.forCatalog }
+
+// deferStart waits in the background for a newer routing table. An error instead would close an EventSource permanently.
+func (r *readState) deferStart(stale *catalog.Catalog) {
+	s, view := r.Subscription, r.hub.node.View
+	wait := &preparation{done: make(chan struct{}), forCatalog: true}
+	r.preparation = wait
+	s.hub.node.Go(func() {
+		defer s.Wake()
+		defer close(wait.done)
+		ctx, cancel := context.WithTimeout(s.hub.node.Running, settleTimeout)
+		defer cancel()
+		for i := 1; len(view.Current().Partitions) <= len(stale.Partitions) && !wait.certain && replica.Pause(ctx, routingPause); i++ {
+			wait.certain = i == int(settleTimeout/routingPause/2) && view.Confirm(ctx) == nil
+		}
+	})
+}
+
+func (r *readState) resumeDeferred(current *catalog.Catalog) {
+	confirmed := r.preparation.certain
+	r.preparation = nil
+	switch err := r.addCursors(current, wire.Start{Kind: wire.StartCursor, Cursor: r.startText}); {
+	case err == nil:
+	case confirmed: // a recovery has lost the split
+		r.foreign = true
+		r.addForeign(current)
+	default:
+		r.deferStart(current)
+	}
+	r.mergeCursors()
+}
+
+// isBlocked reports whether the subscription has to wait for a split to reach this node's catalog or replicas.
+func (r *readState) isBlocked() bool {
+	return r.isDeferred() || slices.ContainsFunc(r.cursors, func(c *partitionCursor) bool {
+		p := r.hub.node.Local(c.partition)
+		return p != nil && !c.agrees(p)
+	})
+}
+
+// awaitRouting waits until a subscription is not blocked, for a second at most.
+func awaitRouting(ctx context.Context, s *Subscription) {
+	for range settleTimeout / routingPause {
+		blocked := s.lock().isBlocked()
+		if s.unlock(); !blocked || !replica.Pause(ctx, routingPause) {
+			return
+		}
+	}
+}
+
+// expectedShard returns the topics that a cursor expects its partition to have.
+func (c *partitionCursor) expectedShard() catalog.Shard {
+	if c.reader.splits == 0 {
+		return catalog.Shard{Partition: c.partition}
+	}
+	return c.reader.routing().Shard(c.partition)
+}
+
+// agrees reports whether a replica has exactly the topics that a cursor expects of it. Callers check before and after
+// a read. A start treats a frozen replica as split, because the child may already have acknowledged events.
+func (c *partitionCursor) agrees(p *replica.Replica) bool {
+	step, frozen := p.Freeze() // first: a commit between the two calls must not look like no split
+	has := p.Shard()
+	if frozen && c.start != nil {
+		has.Modulus = step.Modulus
+	}
+	return has == c.expectedShard() || !slices.ContainsFunc(c.selectors, func(s protocol.Selector) bool { return s.Pattern() || !has.Owns(s.String()) })
+}
+
+// feedOf returns the feed that can serve a cursor, nil if there is none.
+func (c *partitionCursor) feedOf() *feed.Feed {
+	if f := c.reader.hub.node.Feeds.Get(c.partition); f != nil && f.Modulus() == c.expectedShard().Modulus {
+		return f
+	}
+	return nil
+}
+
+// StaleRoutingError returns the error for a node whose catalog lacks a split.
+func StaleRoutingError() *protocol.Error {
+	return protocol.NoLeader.Errorf("a partition was split and this node has not received the new routing table; retry, or use another node")
+}
