@@ -40,7 +40,7 @@ func (p *pusherApps) start(run context.Context, n *Node) {
 }
 
 func (p *pusherApps) webhookFormats() map[string]webhook.Format {
-	return map[string]webhook.Format{"pusher": {Check: p.Webhooks().Check, Encode: p.Webhooks().Encode}}
+	return map[string]webhook.Format{"pusher": {Check: p.Webhooks().Check, Encode: p.Webhooks().Encode, Types: p.Webhooks().Types()}}
 }
 
 // ask skips the nodes of older releases, which have no Pusher connections.

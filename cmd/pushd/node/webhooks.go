@@ -17,7 +17,6 @@ import (
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
-	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/raftstore"
 )
@@ -49,8 +48,7 @@ func (n *Node) openWebhooks(run context.Context) error {
 		return err
 	}
 	n.webhooks = webhook.New(webhook.Options{
-		TLS: trust, Transport: n.cfg.network.endpoints, CatchUp: n.catalog.Confirm,
-		Upgraded: func() bool { return n.supports(internode.WebhookOptions) }, Applications: func() bool { return n.supports(internode.WebhookOwners) },
+		TLS: trust, Transport: n.cfg.network.endpoints, CatchUp: n.catalog.Confirm, Protocol: n.spoken,
 		Broker: n.broker, Node: w, Log: n.log, Tracer: n.telemetry.Tracer(), Attempted: n.telemetry.Attempt, Own: n.ownAddress,
 		Proxy: n.cfg.WebhookProxy, Origin: n.cfg.WebhookOrigin, Formats: n.pusher.webhookFormats(),
 		AllowPrivate: n.cfg.WebhookAllowPrivate, AllowHTTP: n.cfg.WebhookAllowHTTP, NoVerify: n.cfg.WebhookNoVerify, Now: n.clock.Now,
