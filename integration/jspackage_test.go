@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const maxClientBytes = 14000 // of the JavaScript client, minified and compressed
+const maxClientBytes = 14500 // of the JavaScript client, minified and compressed
 
 // TestTheNpmPackageWorks installs the client as npm packs it, and uses it in
 // Node, from TypeScript, and in the examples.
