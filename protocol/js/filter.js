@@ -3,7 +3,7 @@
 /** Selects events by type and headers. The client applies it to what it receives, because older nodes ignore filters. */
 export class Filter {
   /** @param {FilterOptions} options */
-  constructor({ type, types = type, headers }) {
+  constructor({ type, types = type, header, headers = header }) {
     this.types = terms(types, "types");
     /** @type {Map<string, string[]>} */
     this.headers = new Map();

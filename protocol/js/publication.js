@@ -3,12 +3,15 @@
 import { encode, headerEntries } from "./input.js";
 import { newID, query, toBase64 } from "./wire.js";
 
-/** @import { PublishOptions } from "./pushd.js" */
+/** @import { Client, PublishOptions } from "./pushd.js" */
 
 const MAX_BATCHED_BYTES = 1 << 16; // a larger payload gains nothing from a batch
 
 /** A snapshot of the arguments of publish or end, which the application may reuse while the event is queued. */
 export class Publication {
+  /** @type {string | undefined} of the command */
+  text;
+
   /** @param {string} topic @param {any} data @param {PublishOptions} options @param {"events"|"end"} route */
   constructor(topic, data, options, route) {
     const { id = options.event_id, type, ack, ifMatch = options.if_match, tries = ack === "none" ? 1 : 5, signal } = options;
@@ -22,7 +25,7 @@ export class Publication {
     /** @type {any} text, bytes, or a promise of a Blob's bytes */
     this.body = body?.byteLength === undefined ? body : new Uint8Array(body.buffer ?? body, body.byteOffset, body.byteLength).slice();
     this.body?.catch?.(() => {}); // request() reports it
-    const headers = headerEntries(options.headers).map(([name, value]) => [name.toLowerCase(), value]); // as nodes do with names in a URL
+    const headers = headerEntries(options.headers ?? options.header).map(([name, value]) => [name.toLowerCase(), value]); // as nodes do with names in a URL
     this.fields = { id: String(id ?? newID()), type: type?.toString(), content_type: contentType, headers: Object.fromEntries(headers) };
     this.json = guessed === "application/json" && contentType === guessed;
     /** Whether a batch stores exactly what a request of its own would. */
@@ -30,29 +33,37 @@ export class Publication {
       (body === undefined || this.body.length <= MAX_BATCHED_BYTES) && !/cloudevents/i.test(contentType ?? "");
   }
 
-  /** The path and options of a request of its own. @returns {Promise<[string, RequestInit]>} */
-  async request() {
+  /** The path and options of a request of its own. @param {Client} client @returns {Promise<[string, RequestInit]>} */
+  async request(client) {
     const { id, type, content_type, headers } = this.fields;
     const q = query([], this.route === "end" ? {} : { id, type }); // HTTP headers can't carry text outside ASCII
     for (const [name, value] of Object.entries(headers)) q.set("header." + name, value);
     /** @type {Record<string, string>} */
     const h = {};
     if (content_type !== undefined) h["Content-Type"] = content_type;
-    // The oldest nodes ignore the query. A page does without these headers, which would need a CORS preflight.
-    for (const name of globalThis.location ? [] : ["Id", "Type"]) {
-      const value = q.get(name.toLowerCase()) ?? "";
-      if (/^[!-~]+$/.test(value)) h["Pushd-Event-" + name] = value;
-    }
     if (this.ack) h["Pushd-Ack"] = this.ack;
     if (this.ifMatch !== undefined) h["If-Match"] = `"${this.ifMatch}"`;
+    // The oldest nodes ignore the query. A page does without these headers unless it needs a CORS preflight anyway.
+    // Browsers cache that per URL, so the id then moves out of it.
+    const page = globalThis.location;
+    const preflight = page && !client.options.fetch && (client.token || client.getToken || Object.values(h).some((value) => value !== "text/plain"));
+    for (const name of preflight ? ["Id"] : page ? [] : ["Id", "Type"]) {
+      const value = q.get(name.toLowerCase()) ?? "";
+      if (!/^[!-~]+$/.test(value)) continue;
+      h["Pushd-Event-" + name] = value;
+      if (preflight) q.delete("id");
+    }
     return [`/v1/topics/${encodeURIComponent(this.topic)}/${this.route}?${q}`, { method: "POST", headers: h, body: await this.body, signal: this.signal }];
   }
 
-  /** The event as an item of a batch. */
-  item() {
+  /** The event as an item of a batch. @param {object} [fields] */
+  item(fields = this.fields) {
     const data = this.json ? `"data":${this.body}` : `"data_base64":"${toBase64(this.body ?? "")}"`;
-    return `${JSON.stringify({ topic: this.topic, ...this.fields }).slice(0, -1)},${data}}`;
+    return `${JSON.stringify({ topic: this.topic, ...fields }).slice(0, -1)},${data}}`;
   }
+
+  /** The event as the argument of a WebSocket's publish command. */
+  command() { return this.text ??= this.item({ ...this.fields, id: undefined, event_id: this.fields.id, ack: this.ack || undefined }); }
 }
 
 /** The path and options of a batch request. @param {string[]} items @param {string} [ack] @returns {[string, RequestInit]} */
@@ -61,7 +72,7 @@ export function batchRequest(items, ack) {
 }
 
 /** One event of a batch as JSON. The HTTP API's field names work too. @param {any} event @returns {Promise<string>} */
-export async function batchItem({ topic, data, data_base64, event_id, id = event_id, type, content_type, contentType, headers, ack, if_match, ifMatch = if_match, ...unknown }) {
+export async function batchItem({ topic, data, data_base64, event_id, id = event_id, type, content_type, contentType, header, headers = header, ack, if_match, ifMatch = if_match, ...unknown }) {
   const [body, guessed] = encode(data);
   const fields = { topic, id: String(id ?? newID()), type, headers: Object.fromEntries(headerEntries(headers)), content_type: contentType ?? content_type ?? guessed, ack, if_match: ifMatch };
   if (body === undefined) return JSON.stringify({ ...unknown, ...fields, data_base64 }); // the server rejects a misnamed payload

@@ -3,12 +3,15 @@
 // A topic has one request in flight, and the calls made meanwhile form the next batch. A node stores a batch in order and
 // skips what follows a failed event, so a retry starts at that event. A request that arrives after its timeout is harmless:
 // its events are deduplicated by id.
+//
+// An open WebSocket replaces a request for one event. Ephemeral events are pipelined on it, because it keeps their order.
 
 import { batchRequest } from "./publication.js";
 import { PushdError, onAbort, replyError, sleep } from "./wire.js";
 
 /** @import { Publication } from "./publication.js" */
 /** @import { Client, Published } from "./pushd.js" */
+/** @import { Socket } from "./socket.js" */
 
 /**
  * @typedef {object} Pending a call that has no result yet
@@ -38,7 +41,7 @@ export class Publisher {
   publish(event) {
     return this.admit(() => {
       const open = this.tails.get(event.topic)?.queue;
-      if (open && !open.finished) return open.add(event);
+      if (open && !open.finished && open.tokens === this.client.tokens) return open.add(event);
       const queue = new TopicQueue(this.client), result = queue.add(event);
       this.inTurn([event.topic], () => queue.drain(), queue);
       return result;
@@ -49,6 +52,7 @@ export class Publisher {
   async admit(start) {
     if (this.pending >= MAX_PENDING_CALLS) throw new PushdError("overloaded", `${MAX_PENDING_CALLS} publishes are pending; await them first`);
     this.pending++;
+    this.client.tokens.current().catch(() => {}); // now, because the user may change before the call's turn; the request reports a failure
     try {
       return await start();
     } finally {
@@ -80,9 +84,14 @@ export class TopicQueue {
   limit = MAX_BATCH_EVENTS; // adapts to rate limits and to a proxy's limit on bodies
   pause = new AbortController(); // ends the backoff when no call is left
   unsettled = 0;
+  /** @type {(() => void) | undefined} extends the pipeline, while there is one */
+  flush;
 
   /** @param {Client} client */
-  constructor(client) { this.client = client; }
+  constructor(client) {
+    this.client = client;
+    this.tokens = client.tokens;
+  }
 
   /** @param {Publication} event @returns {Promise<Published>} */
   add(event) {
@@ -102,12 +111,16 @@ export class TopicQueue {
       this.unsettled++;
       this.waiting.push(call);
       if (signal?.aborted) abort();
+      this.flush?.();
     });
   }
 
   async drain() {
     while (!this.finished) {
-      const { calls, items } = this.take(), { token } = this.client;
+      const socket = this.socketFor(this.waiting[0]);
+      if (socket) await this.pipeline(socket);
+      if (this.finished) return;
+      const { calls, items } = this.take(), { token } = this.tokens;
       try {
         await this.send(calls, items);
         this.limit = Math.min(MAX_BATCH_EVENTS, Math.ceil(this.limit * 1.25));
@@ -116,6 +129,37 @@ export class TopicQueue {
         await this.recover(calls, err, token);
       }
     }
+  }
+
+  /** The WebSocket for a call's first attempt, if one can replace the request. @param {Pending} call */
+  socketFor({ event, failures, alone }) {
+    const { client } = this;
+    if (failures || alone || !event.batchable || client.options.fetch || this.unsettled > MAX_BATCH_EVENTS) return undefined;
+    return [...client.sockets].find((socket) => socket.tokens === this.tokens && socket.carries(event));
+  }
+
+  /** Sends the leading ephemeral events, and those that follow meanwhile, until all have a reply. @param {Socket} socket */
+  async pipeline(socket) {
+    /** @type {Pending[]} a new token may allow them */
+    const denied = [], { token } = this.tokens;
+    let /** @type {Promise<void> | undefined} */ replies, /** @type {any} */ denial;
+    this.flush = () => {
+      for (let next; !denial && (next = this.waiting[0])?.event.ack === "none" && next.event.tries === 1 && this.socketFor(next) === socket;) {
+        const call = /** @type {Pending} */ (this.waiting.shift());
+        if (call.settled) continue;
+        replies = Promise.all([replies, socket.publish(call.event).then(call.settle, (err) => {
+          if (err.code !== "forbidden" || call.renewed) return call.settle(err, true);
+          call.renewed = true;
+          denied.push(call);
+          denial = err;
+        })]).then(() => {});
+      }
+    };
+    this.flush();
+    for (let awaited; awaited !== replies;) await (awaited = replies);
+    this.flush = undefined;
+    if (denial && await this.tokens.renew(token, denial)) this.waiting.unshift(...denied);
+    else for (const call of denied) call.settle(denial, true);
   }
 
   /** Removes the calls of the next request from the queue. */
@@ -139,8 +183,10 @@ export class TopicQueue {
   /** Makes one attempt, and throws its first failure. @param {Pending[]} calls @param {string[]} items */
   async send(calls, items) {
     const [{ event, failures }] = calls, single = calls.length === 1;
-    const [path, init] = single ? await event.request() : batchRequest(items, event.ack);
-    const response = await this.client.attempt(path, init, failures + 1), results = single ? [response] : response?.results;
+    const { client } = this, socket = single && this.socketFor(calls[0]);
+    const response = await (socket ? socket.publish(event) :
+      client.attempt(...single ? await event.request(client) : batchRequest(items, event.ack), failures + 1, this.tokens));
+    const results = single ? [response] : response?.results;
     if (results?.length !== calls.length) throw new PushdError("unreachable", "the response to a batch does not have a result for each event");
     calls.forEach((call, i) => results[i].error || call.settle(results[i]));
     const at = calls.findIndex((_, i) => results[i].error);
@@ -160,7 +206,7 @@ export class TopicQueue {
     if (calls.length > 1 || first.settled) return;
     if (!first.renewed && err?.code === "forbidden") {
       for (const call of this.waiting) call.renewed = true;
-      if (await this.client.tokens.renew(token, err)) return;
+      if (await this.tokens.renew(token, err)) return;
     }
     first.settle(err, true);
   }

@@ -9,15 +9,24 @@
 // there, over whichever transport and to whichever node, so no event is lost and none comes twice.
 
 /**
+ * @template [T=any]
+ * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, type?: string, content_type?: string,
+ *   headers?: Record<string, string>, data: T, cursor?: string, sender?: string, end?: boolean}} PushdEvent data: a JSON value, a string,
+ *   or a Uint8Array; sender: the sub of the publisher's token; end: the topic ends with this event
+ */
+
+/**
+ * @template [T=any]
+ * @typedef {{events: PushdEvent<T>[], cursor: string, up_to_date: boolean, gaps?: Gap[], ended?: boolean,
+ *   has_older?: boolean, older_expired?: boolean, before?: number, epoch?: number}} Page the last four only with before
+ */
+
+/**
  * @typedef {"ws"|"sse"|"longpoll"|"poll"} Transport WebSocket, Server-Sent Events, long polls, short polls
  * @typedef {"connecting"|"open"|"closed"} State
- * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, type?: string, content_type?: string,
- *   headers?: Record<string, string>, data: any, cursor?: string, sender?: string, end?: boolean}} PushdEvent data: a JSON value, a string,
- *   or a Uint8Array; sender: the sub of the publisher's token; end: the topic ends with this event
+ * @typedef {State|"reconnecting"} ConnectionState "reconnecting" from a failure until a subscription is open again
  * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, cursor?: string, duplicate: boolean}} Published
  * @typedef {{topic: string, epoch: number, from: number, to: number, reason: "expired"|"deleted"|"epoch_changed"}} Gap events that are gone
- * @typedef {{events: PushdEvent[], cursor: string, up_to_date: boolean, gaps?: Gap[], ended?: boolean,
- *   has_older?: boolean, older_expired?: boolean, before?: number, epoch?: number}} Page the last four only with before
  * @typedef {{id: string, info?: any, status?: any, connections?: number, since?: string, nodes?: string[]}} Member
  * @typedef {{topic: string, count: number, members?: Member[], joined?: Member[], updated?: Member[], left?: Member[], next?: string}} Presence
  *
@@ -28,6 +37,7 @@
  *   a permission. "" reads public topics
  * @property {RequestCredentials} [credentials] "include" sends cookies to other origins
  * @property {(state: State) => void} [onState] "open" while all subscriptions are
+ * @property {(state: ConnectionState) => void} [onConnectionState] unlike onState, it ignores subscriptions that come and go
  * @property {number} [timeoutMs] longest wait for an answer before the client tries again elsewhere; 5000 by default
  * @property {number} [pingMs] longest silence before the client checks a connection; 25000 by default. Event streams can't be
  *   checked, only opened anew, and an idle one is silent for 15000
@@ -43,6 +53,7 @@
  * @property {Record<string, string>} [headers] kept with the event
  * @property {"quorum"|"none"} [ack] "none": not stored, for who reads just now
  * @property {number} [ifMatch] store the event only if this is the topic's last offset
+ * @property {Record<string, string>} [header] alias of headers
  * @property {string|number} [event_id] alias of id
  * @property {string} [content_type] alias of contentType
  * @property {number} [if_match] alias of ifMatch
@@ -53,6 +64,7 @@
  * @property {string|string[]} [types] only events of these types or patterns, such as order.*
  * @property {string|string[]} [type] alias of types
  * @property {Record<string, string|string[]>} [headers] only events that have one of the values for each name
+ * @property {Record<string, string|string[]>} [header] alias of headers
  *
  * @typedef {object} HistoryOptions
  * @property {string|number|Date} [after] earliest by default
@@ -61,13 +73,18 @@
  * @property {number} [epoch] with before: fails with events_gone if the topic has another epoch
  * @property {number} [limit] 100 by default
  * @property {AbortSignal} [signal]
- *
+ */
+
+/**
+ * @template [T=any]
  * @typedef {object} SubscribeOptions
  * @property {FilterOptions["types"]} [types] only events of these types or patterns, such as order.*
  * @property {FilterOptions["type"]} [type] alias of types
  * @property {FilterOptions["headers"]} [headers] only events that have one of the values for each name
- * @property {(event: PushdEvent) => any} [onEvent] called in order; the next event waits until a returned promise has settled
- * @property {(gap: Gap) => any} [onGap] events were deleted before this subscription could read them, or a topic was deleted
+ * @property {FilterOptions["header"]} [header] alias of headers
+ * @property {(event: PushdEvent<T>) => any} [onEvent] called in order; the next event waits until a returned promise has settled
+ * @property {(gap: Gap) => any} [onGap] events were deleted before this subscription could read them, or a topic was deleted;
+ *   console.warn by default
  * @property {(error: any) => any} [onError] every failure. If error.temporary, the client tries again
  * @property {(state: State) => any} [onState]
  * @property {(change: Presence) => any} [onPresence] first with the first page of members, then with joined, updated or left; when polling, always with that page
@@ -88,15 +105,18 @@ import { Socket } from "./socket.js";
 import { Members, Subscription, TRANSPORTS } from "./subscription.js";
 import { Tab, holdsConnection } from "./tab.js";
 import { Tokens } from "./tokens.js";
-import { PushdError, TimeLimit, asPushdError, backoff, chunks, decode, escapeSegment, parse, query, responseError, sleep } from "./wire.js";
+import { PushdError, TimeLimit, UPLOAD_BYTES_PER_MS, asPushdError, backoff, chunks, decode, escapeSegment, parse, query, responseError, sleep } from "./wire.js";
 
 const LONGEST_CLIMB_MS = 600000;
-const UPLOAD_BYTES_PER_MS = 16; // the slowest upload that is waited for
 const MAX_STREAMS = 4; // HTTP/1.1 browsers open 6 connections to an origin
 
 export class Client {
   /** @type {State} "open" while all subscriptions are */
   state = "closed";
+  /** @type {ConnectionState} whether the client reaches pushd; "closed" without subscriptions */
+  connectionState = "closed";
+  /** @internal @type {Set<() => void>} called when connectionState changes */
+  watchers = new Set();
   /** @internal */
   node = 0; // index of the node in use
   /** @internal */
@@ -112,7 +132,9 @@ export class Client {
   /** @internal */
   hasShared = false; // so a proxy's refusal of a shared request is an outage
   /** @internal */
-  tokens = new Tokens(this);
+  exclusive = false; // the last node unsubscribes only by topic, so subscriptions to one topic need separate WebSockets
+  /** @internal @type {Tokens} */
+  tokens;
   /** @internal */
   publisher = new Publisher(this);
   /** @internal */
@@ -125,10 +147,14 @@ export class Client {
   /** @param {ClientOptions} [options] */
   constructor({ url = "", token = "", getToken, ...options } = {}) {
     this.nodes = [url].flat().flatMap((u) => String(u).split(",")).map(nodeURL);
-    this.token = token;
+    this.tokens = new Tokens(this, token);
     this.getToken = getToken;
     this.options = { timeoutMs: 5000, pingMs: 25000, climbMs: 30000, WebSocket: globalThis.WebSocket, ...options };
   }
+
+  /** The token in use. @type {string} */
+  get token() { return this.tokens.token; }
+  set token(token) { this.tokens.token = token; }
 
   /** The URL of the node in use. */
   get base() { return this.nodes[this.node]; }
@@ -179,11 +205,12 @@ export class Client {
     const encoded = Promise.all(events.map(batchItem));
     encoded.catch(() => {}); // reported in its turn
     const tries = events.some((event) => event.ack === "none") ? 1 : 5; // ephemeral events are not deduplicated
+    const { tokens } = this;
     return this.publisher.inTurn(events.map((event) => String(event.topic)), async () => {
-      const items = await encoded, { token } = this;
-      const send = async (/** @type {string[]} */ list) => (await this.call(...batchRequest(list), tries)).results;
+      const items = await encoded, { token } = tokens;
+      const send = async (/** @type {string[]} */ list) => (await this.call(...batchRequest(list), tries, tokens)).results;
       const results = await send(items), denied = [...items.keys()].filter((i) => results[i]?.error?.code === "forbidden");
-      if (await this.tokens.renew(token, results[denied[0]]?.error)) {
+      if (await tokens.renew(token, results[denied[0]]?.error)) {
         const retried = await send(denied.map((i) => items[i])).catch(({ code, message }) => denied.map(() => ({ error: { code, message } })));
         denied.forEach((i, n) => { results[i] = retried[n]; });
       }
@@ -194,7 +221,7 @@ export class Client {
   /**
    * Reads a page of stored events, oldest first. To continue forward, pass its cursor as after; backward, its before as before.
    * With a filter, a page can be short or empty although there is more: check up_to_date or has_older.
-   * @param {string|string[]} topics @param {HistoryOptions & FilterOptions} [options] @returns {Promise<Page>}
+   * @template [T=any] @param {string|string[]} topics @param {HistoryOptions & FilterOptions} [options] @returns {Promise<Page<T>>}
    */
   async history(topics, options = {}) {
     const { before, epoch, limit = 100, signal } = options, filter = new Filter(options), backward = before !== undefined && before !== null;
@@ -216,7 +243,10 @@ export class Client {
     return this.call(`/v1/topics/${encodeURIComponent(topic)}/presence?${query([], { after, limit })}`, { signal });
   }
 
-  /** Subscribes to topics and patterns until close(). @param {string|string[]} topics @param {SubscribeOptions} [options] */
+  /**
+   * Subscribes to topics and patterns until close(). T is the type of the payloads, which is not checked.
+   * @template [T=any] @param {string|string[]} topics @param {SubscribeOptions<T>} [options] @returns {Subscription<T>}
+   */
   subscribe(topics, options) {
     this.checkURL();
     const sub = new Subscription(this, [topics].flat(), options);
@@ -230,26 +260,36 @@ export class Client {
    */
   async refreshToken(token) {
     if (token === undefined && !this.getToken) throw new TypeError("refreshToken: pass a token, or give the client a getToken");
-    if (this.tokens.fetching) await this.tokens.fetching.catch(() => {}); // it may predate the change of permissions
-    this.token = token ?? await this.tokens.fetch();
+    const { tokens } = this;
+    if (tokens.fetching) await tokens.fetching.catch(() => {}); // it may predate the change of permissions
+    if (tokens === this.tokens) tokens.token = token ?? await tokens.fetch();
+    if (tokens !== this.tokens) return; // closed meanwhile
     for (const socket of this.sockets) socket.adopt(this.token);
     for (const sub of this.subscriptions) if (!sub.socket) sub.reopen();
   }
 
-  /** Closes all subscriptions. */
+  /** Closes all subscriptions, and discards the token if there is a getToken. Earlier calls finish with the old token. */
   close() {
+    this.tokens = new Tokens(this, this.getToken ? "" : this.token);
     for (const sub of this.subscriptions) sub.close();
   }
 
   /** @internal Tells of the state of all subscriptions. */
   changed() {
-    const states = Array.from(this.subscriptions, (sub) => sub.state);
-    const state = !states.length ? "closed" : states.every((s) => s === "open") ? "open" : "connecting";
-    this.tab.watch(states.length > 0);
-    if (state === this.state) return;
-    this.state = state;
+    const subs = [...this.subscriptions], open = subs.filter((sub) => sub.state === "open"), before = this.connectionState;
+    const state = !subs.length ? "closed" : open.length === subs.length ? "open" : "connecting";
+    this.tab.watch(subs.length > 0);
+    if (open.some((sub) => !sub.lost)) this.connectionState = "open";
+    else if (subs.some((sub) => sub.lost)) this.connectionState = "reconnecting";
+    else if (!subs.length || before === "closed") this.connectionState = state;
+    if (state !== this.state) this.tell(this.options.onState, this.state = state);
+    if (this.connectionState !== before) for (const watch of [this.options.onConnectionState, ...this.watchers]) this.tell(watch, this.connectionState);
+  }
+
+  /** @internal @param {Function|undefined} callback @param {string} state */
+  tell(callback, state) {
     try {
-      this.options.onState?.(state);
+      callback?.call(this.options, state);
     } catch (err) {
       console.error(err);
     }
@@ -258,26 +298,26 @@ export class Client {
   /** @internal @deprecated Use refreshToken. @param {string} used */
   dropToken(used) { return this.tokens.drop(used); }
 
-  /** @internal Makes one attempt, with more patience for later ones. @param {string} path @param {RequestInit} init @param {number} number from 1 @returns {Promise<any>} */
-  async attempt(path, init, number) {
+  /** @internal Makes one attempt, with more patience for later ones. @param {string} path @param {RequestInit} init @param {number} number from 1 @param {Tokens} tokens @returns {Promise<any>} */
+  async attempt(path, init, number, tokens) {
     const body = /** @type {any} */ (init.body);
     const uploadMs = (body?.byteLength ?? body?.length ?? 0) / UPLOAD_BYTES_PER_MS;
-    return parse(await (await this.request(path, init, this.options.timeoutMs * number + uploadMs)).text());
+    return parse(await (await this.exchange(path, init, this.options.timeoutMs * number + uploadMs, tokens)).text());
   }
 
   /** @internal Makes a request until it succeeds, and returns its JSON. @param {string} path @param {RequestInit} init @returns {Promise<any>} */
-  call(path, init, tries = 5) { return this.retry((number) => this.attempt(path, init, number), init, tries); }
+  call(path, init, tries = 5, tokens = this.tokens) { return this.retry((number) => this.attempt(path, init, number, tokens), init, tries, tokens); }
 
-  /** @internal Repeats an attempt after temporary failures. @template T @param {(number: number) => Promise<T>} send @param {RequestInit} init @param {number} tries */
-  async retry(send, init, tries) {
+  /** @internal Repeats an attempt after temporary failures. @template T @param {(number: number) => Promise<T>} send @param {RequestInit} init @param {number} tries @param {Tokens} tokens */
+  async retry(send, init, tries, tokens) {
     /** @type {any} */
     let unclear; // why an attempt failed that may have changed something: later refusals do not undo it
     for (let attempt = 1, renewed = false; ; attempt++) {
-      const { token } = this;
+      const { token } = tokens;
       try {
         return await send(attempt);
       } catch (/** @type {any} */ err) {
-        if (!renewed && err.code === "forbidden" && (renewed = await this.tokens.renew(token, err))) continue;
+        if (!renewed && err.code === "forbidden" && (renewed = await tokens.renew(token, err))) continue;
         if (!err.temporary || init.signal?.aborted) throw err;
         if (init.method && (!err.status || err.code === "outcome_unknown")) unclear ??= err;
         if (attempt >= tries) throw unclear ?? err;
@@ -293,12 +333,17 @@ export class Client {
    * @returns {Promise<Response>}
    */
   async request(path, { tries = 1, ...init } = {}, timeoutMs = this.options.timeoutMs) {
-    if (tries > 1) return this.retry((number) => this.request(path, init, timeoutMs * number), init, tries);
+    const { tokens } = this, send = (/** @type {number} */ number) => this.exchange(path, init, timeoutMs * number, tokens);
+    return tries > 1 ? this.retry(send, init, tries, tokens) : send(1);
+  }
+
+  /** @internal Sends one request and reads its response. @param {string} path @param {RequestInit} init @param {number} timeoutMs @param {Tokens} tokens */
+  async exchange(path, init, timeoutMs, tokens) {
     this.checkURL();
     const { base } = this;
     const limit = new TimeLimit(timeoutMs, init.signal);
     try {
-      const r = await this.open(path, init, limit);
+      const r = await this.open(path, init, limit, tokens);
       let text = "";
       for await (const chunk of chunks(r, limit, () => this.options.timeoutMs)) text += chunk;
       return new Response(text || null, { status: r.status, headers: r.headers });
@@ -310,17 +355,17 @@ export class Client {
   }
 
   /** @internal Begins a request. @param {string} path @param {RequestInit} init @param {TimeLimit} limit */
-  async open(path, init, limit) {
+  async open(path, init, limit, tokens = this.tokens) {
     const base = this.base, { credentials, fetch = globalThis.fetch } = this.options;
     try {
       for (let again = false; ; again = true) {
         limit.clear(); // whoever signs in may take their time
-        const token = await this.tokens.current();
+        const token = init.signal?.aborted ? "" : await tokens.current(); // a closed subscription must not sign in again
         limit.set();
         const headers = token ? { ...init.headers, Authorization: "Bearer " + token } : init.headers;
         const r = await fetch(base + path, { ...init, headers, signal: limit.signal, ...(credentials && { credentials }) });
         if (r.ok || r.status === 304) return r;
-        if (r.status === 401 && !again && this.tokens.drop(token)) continue;
+        if (r.status === 401 && !again && tokens.drop(token)) continue;
         throw await responseError(r, base);
       }
     } catch (/** @type {any} */ err) {
@@ -373,7 +418,7 @@ export class Client {
       await sleep(pause, undefined, true);
       const [sub] = this.subscriptions;
       if (!sub) this.level = 0; // the next subscription begins anew
-      for (let level = 0; level < this.level; level++) {
+      for (let level = 0; level < this.level && !sub.closed; level++) {
         if (!(await this.probe(this.transports[level], sub.topics))) continue;
         this.level = level;
         for (const s of this.subscriptions) if (!s.options.via) s.restart();
@@ -390,9 +435,9 @@ export class Client {
     });
   }
 
-  /** @internal A WebSocket that takes one more subscription. @param {string[]} topics */
-  socketFor(topics) {
-    for (const s of this.sockets) if (s.takes(topics)) return s;
+  /** @internal A WebSocket that takes one more subscription. @param {Subscription} sub */
+  socketFor(sub) {
+    for (const s of this.sockets) if (s.takes(sub)) return s;
     return new Socket(this);
   }
 }

@@ -1,10 +1,12 @@
-import { PushdError, parse, replyError, toBase64 } from "./wire.js";
+import { PushdError, UPLOAD_BYTES_PER_MS, parse, replyError, toBase64 } from "./wire.js";
 
-/** @import { Client } from "./pushd.js" */
+/** @import { Publication } from "./publication.js" */
+/** @import { Client, Published } from "./pushd.js" */
 /** @import { Subscription } from "./subscription.js" */
 
 const SUBPROTOCOL = "pushd.v1.json";
 const TOKEN_SUBPROTOCOL = "base64url.bearer.pushd."; // the token follows: browsers' WebSockets have no headers
+const COMMAND_BYTES = 40; // around the argument of a publish
 export const MAX_SUBSCRIPTIONS = 100; // of one connection; the server takes 128
 export const MAX_BACKLOG = 1 << 22; // characters received and not handled yet
 
@@ -36,9 +38,20 @@ export class Reader {
 
 /** One WebSocket, shared by subscriptions. Every command is answered, so silence behind one means that the connection is dead. */
 export class Socket {
+  /** @type {{max_message_bytes: number, max_commands_per_second: number} | undefined} older nodes send none */
+  hello;
+  /** @type {Map<number, (reply: any) => void>} what to do with the reply to a command, by its id */
+  replies = new Map();
+  /** @type {Set<(reply: any) => void>} those of replies that belong to publishes */
+  publishes = new Set();
+  refreshing = 0; // id of the last refresh command, until the node accepts it
+  overlapped = false; // two subscriptions have named the same topic
+  expecting = false; // the timer waits for a reply
+
   /** @param {Client} client */
   constructor(client) {
     this.client = client;
+    this.tokens = client.tokens;
     this.base = client.base;
     /** @type {Map<number, Reader>} */
     this.readers = new Map();
@@ -47,26 +60,23 @@ export class Socket {
     this.token = "";
     this.refreshedAt = -Infinity; // when the token was replaced after a warning
     this.heard = false; // whether the server has taken the token
-    /** @type {Map<number, (err: PushdError) => void>} */
-    this.refusals = new Map(); // what to do when a command is refused, by its id
     client.sockets.add(this);
     this.open().catch((err) => this.end(err));
   }
 
   async open() {
-    this.token = await this.client.tokens.current();
+    this.token = await this.tokens.current();
     if (!this.client.sockets.has(this)) return;
     const protocols = this.token ? [SUBPROTOCOL, TOKEN_SUBPROTOCOL + toBase64(this.token.trim(), true)] : [SUBPROTOCOL];
-    const ws = this.ws = new this.client.options.WebSocket(this.base.replace(/^http/, "ws") + "/v1/events?batch=1", protocols);
+    const ws = this.ws = new this.client.options.WebSocket(this.base.replace(/^http/, "ws") + "/v1/events?hello=1&batch=1", protocols);
     this.expect();
     ws.onopen = () => {
+      this.expecting = false;
       if (this.nextToken !== undefined) this.adopt(this.nextToken);
       this.readers.forEach((r) => this.subscribe(r));
     };
     ws.onmessage = (/** @type {any} */ m) => {
       try {
-        if (!this.client.sockets.has(this)) return;
-        this.after(this.client.options.pingMs, () => this.ping());
         for (const line of String(m.data).split("\n")) if (line) this.receive(line);
       } catch (err) {
         this.end(err);
@@ -77,16 +87,46 @@ export class Socket {
     ws.onerror = () => { if (ws.readyState !== 1) setTimeout(() => this.closed(1006, ""), 0); };
   }
 
-  /** @param {string[]} topics */
-  takes(topics) {
-    // Unsubscribing names topics, so two subscriptions to the same topic need two connections.
-    return this.base === this.client.base && (!this.ws || this.token === this.client.token) && this.readers.size < MAX_SUBSCRIPTIONS &&
-      !Array.from(this.readers.values()).some((r) => r.sub.topics.some((t) => topics.includes(t)));
+  /** A subscription that has not failed also takes a socket to another node than the client's. @param {Subscription} sub */
+  takes(sub) {
+    const { client, hello } = this;
+    return this.tokens === client.tokens && (this.base === client.base || hello && !sub.failures) && (!this.ws || this.token === client.token) &&
+      this.readers.size < MAX_SUBSCRIPTIONS && (hello || !client.exclusive && !this.heard || !this.overlaps(sub));
+  }
+
+  /** @param {Subscription} sub */
+  overlaps(sub) { return [...this.readers.values()].some((r) => r.sub.topics.some((t) => sub.topics.includes(t))); }
+
+  /** Whether publishing here has the result of a request: as the same user, and within the limits that close a socket. @param {Publication} event */
+  carries(event) {
+    const { client, hello } = this;
+    return hello && !hello.max_commands_per_second && !this.refreshing && this.token === client.token && (this.token || !client.getToken) &&
+      (event.ack === "none" || this.base === client.base) && 3 * event.command().length + COMMAND_BYTES <= hello.max_message_bytes;
+  }
+
+  /** A late reply fails only this publish: its partition may lack a leader. @param {Publication} event @returns {Promise<Published>} */
+  publish(event) {
+    return new Promise((resolve, reject) => {
+      const id = ++this.lastID, settle = (/** @type {any} */ { published, error }) => {
+        if (!this.publishes.delete(settle)) return;
+        clearTimeout(timer);
+        const err = error ? replyError(error) : !published && this.unreachable();
+        if (err && (!err.status || err.status >= 500)) this.client.leave(this.base);
+        if (err) reject(err);
+        else resolve(published);
+        this.release();
+      };
+      this.ws.send(`{"id":${id},"publish":${event.command()}}`);
+      const timer = setTimeout(() => { settle({}); this.ping(); }, this.client.options.timeoutMs + (this.ws.bufferedAmount ?? 0) / UPLOAD_BYTES_PER_MS);
+      this.replies.set(id, settle);
+      this.publishes.add(settle);
+    });
   }
 
   /** @param {Subscription} sub */
   join(sub) {
     const reader = new Reader(sub, ++this.lastID);
+    this.overlapped ||= this.overlaps(sub);
     this.readers.set(reader.id, reader);
     if (this.ws?.readyState === 1) this.subscribe(reader);
     return reader;
@@ -103,29 +143,39 @@ export class Socket {
     if (!this.readers.delete(reader.id)) return;
     reader.push(undefined);
     if (!this.readers.size) this.end();
-    else if (this.ws?.readyState === 1) this.send({ unsubscribe: { topics: reader.sub.topics } });
+    else if (this.ws?.readyState === 1) this.send({ unsubscribe: { sub: reader.id, topics: reader.sub.topics } });
   }
 
-  /** @param {Subscription} sub @param {object} change */
-  updateMember(sub, change) {
-    for (const topic of sub.topics) this.send({ presence: { topic, ...change, limit: 1 } }, (err) => sub.report(err));
+  /** Sends a member's current info or status. Under a rate limit, the last value is sent later. @param {Subscription} sub @param {"info"|"status"} field */
+  updateMember(sub, field) {
+    for (const topic of sub.topics) {
+      this.send({ presence: { topic, [field]: sub.options.presence?.[field], limit: 1 } }, ({ error }) => {
+        if (!error) return;
+        sub.report(replyError(error));
+        if (!error.retry_after_ms) return;
+        clearTimeout(sub.resend[field]);
+        sub.resend[field] = setTimeout(() => sub.socket?.updateMember(sub, field), error.retry_after_ms);
+      });
+    }
   }
 
   ping() { this.send({ ping: {} }); }
 
-  /** @param {object} command @param {(err: PushdError) => void} [refused] */
-  send(command, refused, id = ++this.lastID) {
+  /** @param {object} command @param {(reply: any) => void} [replied] */
+  send(command, replied, id = ++this.lastID) {
     if (this.ws?.readyState !== 1) return;
-    if (refused) this.refusals.set(id, refused);
+    if (replied) this.replies.set(id, replied);
     this.ws.send(JSON.stringify({ id, ...command }));
     this.expect();
   }
 
   /** Ends the connection unless something comes soon. */
   expect() {
-    const { timeoutMs } = this.client.options;
-    this.after(timeoutMs, () => this.end(new PushdError("unreachable", `${this.base} did not respond within ${timeoutMs} ms`)));
+    if (!this.expecting) this.after(this.client.options.timeoutMs, () => this.end(this.unreachable()));
+    this.expecting = true;
   }
+
+  unreachable() { return new PushdError("unreachable", `${this.base} did not respond within ${this.client.options.timeoutMs} ms, or the connection was lost`); }
 
   /** @param {number} ms @param {() => void} then */
   after(ms, then) {
@@ -135,17 +185,22 @@ export class Socket {
 
   /** @param {string} text */
   receive(text) {
-    if (!this.client.sockets.has(this)) return;
-    if (!this.heard) this.client.tokens.doubted = false;
+    const p = parse(text), { client } = this;
+    if (p.hello) return void (this.hello = p.hello); // it answers no command
+    this.replies.get(p.id)?.(p);
+    this.replies.delete(p.id);
+    if (!client.sockets.has(this)) return;
+    this.expecting = false;
+    this.after(client.options.pingMs, () => this.ping());
+    if (!this.heard) this.tokens.doubted = false;
     this.heard = true;
-    const p = parse(text);
+    client.exclusive = !this.hello;
+    if (client.exclusive && this.overlapped) return this.end();
     if (p.subscribed) this.newest = p.id;
     if (p.token) this.expiring(p.token.expires_in_ms);
     const reader = this.readers.get(p.id ?? p.sub ?? this.newest);
     if (p.drain) this.readers.forEach((r) => r.push(p));
     else if (reader) reader.push(p, text.length);
-    else if (p.error) this.refusals.get(p.id)?.(replyError(p.error));
-    this.refusals.delete(p.id);
     if (reader && reader.size > MAX_BACKLOG) this.leave(reader); // it reads on from its cursor when it has caught up
   }
 
@@ -160,9 +215,9 @@ export class Socket {
   /** Replaces a token that expires soon. */
   async refresh() {
     try {
-      if (!this.client.tokens.drop(this.token)) return;
+      if (!this.tokens.drop(this.token)) return;
       this.refreshedAt = Date.now();
-      this.sendToken(await this.client.tokens.current());
+      this.sendToken(await this.tokens.current());
     } catch (err) {
       this.report(err);
     }
@@ -179,7 +234,12 @@ export class Socket {
     if (!token || !this.token) return this.end();
     clearTimeout(this.refreshTimer);
     this.token = token;
-    this.send({ refresh: { token: token.trim() } }, (err) => (err.code === "forbidden" ? this.end() : this.report(err)));
+    this.send({ refresh: { token: token.trim() } }, ({ id, error }) => {
+      if (error?.code === "forbidden") this.end();
+      else if (error) this.report(replyError(error));
+      else if (id === this.refreshing) this.refreshing = 0;
+    });
+    this.refreshing = this.lastID;
   }
 
   /** @param {any} err */
@@ -187,6 +247,7 @@ export class Socket {
 
   /** @param {number} code @param {string} reason */
   closed(code, reason) {
+    this.abandon();
     if (!this.client.sockets.has(this)) return;
     if (code === 3503) return this.end(new PushdError("disconnected", reason, 403));
     const { tokens, getToken, token } = this.client, outdated = token !== this.token;
@@ -200,13 +261,21 @@ export class Socket {
     this.end(code === 1000 || code === 1012 || replaced ? undefined : new PushdError(final ? "closed" : "unreachable", `${this.base} closed the connection: ${code} ${reason}`, final ? 400 : 0));
   }
 
-  /** @param {any} [failure] */
+  /** Takes the socket out of use. Without a failure, publishes in flight still get their replies. @param {any} [failure] */
   end(failure) {
     if (!this.client.sockets.delete(this)) return;
     clearTimeout(this.timer);
     clearTimeout(this.refreshTimer);
     this.readers.forEach((r) => r.push(failure && { failure }));
     this.readers.clear();
-    this.ws?.close(failure ? 4000 : 1000); // 1000 says that the members are gone for good
+    if (!failure) return this.release();
+    this.ws?.close(4000);
+    this.abandon();
+  }
+
+  abandon() { this.publishes.forEach((settle) => settle({})); }
+
+  release() {
+    if (!this.publishes.size && !this.client.sockets.has(this)) this.ws?.close(1000); // 1000 says that the members are gone for good
   }
 }

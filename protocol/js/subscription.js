@@ -3,7 +3,7 @@ import { startPosition } from "./input.js";
 import { readPage, readPages, readPushes, readStream } from "./transports.js";
 import { PushdError, backoff, decode, query, sleep, temporary } from "./wire.js";
 
-/** @import { Client, Member, Presence, PushdEvent, State, SubscribeOptions, Transport } from "./pushd.js" */
+/** @import { Client, Gap, Member, Presence, PushdEvent, State, SubscribeOptions, Transport } from "./pushd.js" */
 /** @import { SharedStream } from "./shared.js" */
 /** @import { Socket } from "./socket.js" */
 
@@ -18,6 +18,7 @@ const PRESENCE_MS = 5000; // of a long poll, where the client also asks who is t
  * A subscription, from client.subscribe(). Without onEvent it is read by a loop:
  *
  *   for await (const event of client.subscribe("chat.lobby")) console.log(event.data);
+ * @template [T=any] the type of the payloads
  */
 export class Subscription {
   /** @type {State} */
@@ -37,6 +38,8 @@ export class Subscription {
   /** @internal */
   works = false; // the connection has brought something
   /** @internal */
+  lost = false; // the connection has failed, and no other has opened since
+  /** @internal */
   proven = false; // the subscription has been open, so its URL is right
   /** @internal */
   iterated = false;
@@ -52,6 +55,8 @@ export class Subscription {
   listedAt = 0; // when the members were last listed
   /** @internal */
   connected = false; // it has a connection or is opening one
+  /** @internal @type {{info?: any, status?: any}} timers that repeat a refused update */
+  resend = {};
   /** @internal @type {Filter} */
   filter;
   /** @internal @type {SharedStream | undefined} */
@@ -98,23 +103,23 @@ export class Subscription {
   }
 
   /** Replaces the info that others see of this member. @param {any} info JSON, at most 1 KiB */
-  setInfo(info = null) { this.updateMember("setInfo", { info }); }
+  setInfo(info = null) { this.updateMember("setInfo", "info", info); }
 
   /** Replaces this member's status, which unlike info is never set by the token. @param {any} status JSON, at most 1 KiB; null clears it */
   setStatus(status = null) {
     if (new TextEncoder().encode(JSON.stringify(status)).length > MAX_STATUS_BYTES) throw new TypeError(`setStatus: the status exceeds ${MAX_STATUS_BYTES} bytes of JSON`);
-    this.updateMember("setStatus", { status });
+    this.updateMember("setStatus", "status", status);
   }
 
-  /** @internal @param {string} method @param {object} change */
-  updateMember(method, change) {
+  /** @internal @param {string} method @param {"info"|"status"} field @param {any} value */
+  updateMember(method, field, value) {
     if (!this.options.presence) throw new TypeError(method + ": subscribe with presence first");
-    this.options.presence = { ...this.options.presence, ...change };
-    if (this.socket) this.socket.updateMember(this, change);
+    this.options.presence = { ...this.options.presence, [field]: value };
+    if (this.socket) this.socket.updateMember(this, field);
     else this.reopen();
   }
 
-  /** @returns {AsyncGenerator<PushdEvent, void, void>} */
+  /** @returns {AsyncGenerator<PushdEvent<T>, void, void>} */
   [Symbol.asyncIterator]() {
     this.iterated = true;
     return this.iterate();
@@ -199,7 +204,9 @@ export class Subscription {
     if (client.tab.cached) return new Promise((resolve) => this.lap.signal.addEventListener("abort", resolve));
     if (this.via === "ws") {
       if (!client.options.WebSocket) throw new PushdError("no_websocket", "this runtime has no WebSocket: omit via, or pass an implementation as the WebSocket option, such as npm's ws", 400);
-      return readPushes(this, this.socket = client.socketFor(this.topics));
+      this.socket = client.socketFor(this);
+      this.base = this.socket.base;
+      return readPushes(this, this.socket);
     }
     this.stream = client.streamFor(this);
     if (this.stream) return readPushes(this, this.stream);
@@ -219,6 +226,8 @@ export class Subscription {
   async failed(err) {
     const { client } = this;
     if (await this.remedy(err)) return;
+    this.lost = temporary(err);
+    client.changed();
     if (!DENIALS.includes(err?.code)) client.leave(this.base);
     const everywhere = ++this.failures % client.nodes.length === 0;
     let blocked = false;
@@ -256,6 +265,7 @@ export class Subscription {
   change(state) {
     if (state === this.state) return;
     this.state = state;
+    this.lost &&= state !== "open";
     this.proven ||= state === "open";
     this.notify("onState", state);
     this.client.changed();
@@ -269,6 +279,13 @@ export class Subscription {
       if (name === "onError") console.error(err);
       else this.report(err);
     }
+  }
+
+  /** @internal @param {Gap} gap */
+  missed(gap) {
+    const { onGap, onEvent, onPresence } = this.options;
+    if (!onGap && (onEvent || this.iterated || !onPresence)) console.warn(`pushd: events are missing; pass onGap to handle this gap: ${JSON.stringify(gap)}`);
+    return this.notify("onGap", gap);
   }
 
   /** @internal @param {any} err */

@@ -1,6 +1,6 @@
 /** @import { Client } from "./pushd.js" */
 
-const PAGE_EVENTS = ["online", "visibilitychange", "pagehide", "pageshow"];
+const PAGE_EVENTS = ["online", "offline", "visibilitychange", "pagehide", "pageshow"];
 
 /**
  * Adapts a client's connections to the life cycle of its page.
@@ -34,7 +34,13 @@ export class Tab {
     // A page that unloads keeps its connections, so that its members stay present across a reload.
     if (persisted) this.cached = type === "pagehide";
     // A device that wakes up or changes its network does not tell its connections.
-    for (const sub of this.client.subscriptions) if (persisted || type === "online" && !sub.socket) sub.restart();
+    // Offline, the client reconnects instead of waiting: a node on this machine is still reachable.
+    const offline = type === "offline";
+    for (const socket of this.client.sockets) if (offline) socket.end(socket.unreachable());
+    for (const sub of this.client.subscriptions) {
+      sub.lost ||= offline;
+      if (persisted || offline || type === "online" && !sub.socket) sub.restart();
+    }
     for (const socket of this.client.sockets) socket.ping();
     this.review();
   };

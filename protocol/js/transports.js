@@ -15,7 +15,7 @@ export async function readPage(sub, waitMs = 0) {
   const init = { signal: sub.lap.signal, headers: { Accept: "application/json" } };
   const r = await sub.client.request("/v1/events?" + sub.query(waitMs ? { wait: waitMs + "ms" } : {}), init, waitMs + sub.client.options.timeoutMs);
   const page = parse(await r.text());
-  for (const gap of page.gaps ?? []) await sub.notify("onGap", gap);
+  for (const gap of page.gaps ?? []) await sub.missed(gap);
   for (const event of page.events) if (!(await sub.give(event))) return page;
   sub.cursor = page.cursor;
   if (page.ended) sub.finish();
@@ -74,7 +74,7 @@ async function awaitRecreation(sub) {
   if (sub.closed) return; // ended; a proxy may hide the header
   sub.deleted = true;
   sub.opened();
-  if (unreported) for (const topic of sub.topics) await sub.notify("onGap", { topic, epoch: 0, from: 0, to: 0, reason: "deleted" });
+  if (unreported) for (const topic of sub.topics) await sub.missed({ topic, epoch: 0, from: 0, to: 0, reason: "deleted" });
   while (!page.events.length) page = await readPage(sub, sub.waitMs);
   sub.deleted = false;
   sub.restart();
@@ -87,11 +87,11 @@ async function takeBlock(sub, { id, event, data, retry }) {
     if (value && !(await sub.give(value))) return false;
     if (value) sub.pauseMs = value.end ? 1 : 0; // the reconnect tells whether all topics have ended
   } else if (event === "pushd.gap") {
-    await sub.notify("onGap", value);
+    await sub.missed(value);
   } else if (event === "pushd.presence") {
     await sub.notify("onPresence", value);
   } else if (event === "pushd.token") {
-    if (tokens.drop(sub.token)) tokens.current().catch((err) => sub.report(err)); // for the next stream
+    if (!sub.closed && tokens.drop(sub.token)) tokens.current().catch((err) => sub.report(err)); // for the next stream
   } else if (event === "pushd.drain") {
     sub.pauseMs = retry ?? 0;
     sub.client.leave(sub.base);
@@ -134,7 +134,7 @@ async function takePush(sub, p) {
     sub.cursor = p.subscribed.cursor;
     for (const list of p.subscribed.presence ?? []) await sub.notify("onPresence", list);
   } else if (p.gap) {
-    await sub.notify("onGap", p.gap);
+    await sub.missed(p.gap);
     sub.cursor = p.cursor ?? sub.cursor;
   } else if (p.position || p.ended) {
     sub.cursor = (p.position ?? p.ended).cursor;

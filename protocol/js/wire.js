@@ -3,6 +3,7 @@
 const FIRST_PAUSE_MS = 250;
 const LONGEST_PAUSE_MS = 4000; // with the time limit of a request, a client is back within 10 s
 const LONGEST_RETRY_AFTER_MS = 300000;
+export const UPLOAD_BYTES_PER_MS = 16; // the slowest upload that is waited for
 
 /** An error with a stable code, such as "forbidden". If temporary is true, the same request may succeed later. */
 export class PushdError extends Error {

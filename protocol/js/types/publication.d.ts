@@ -1,4 +1,4 @@
-import type { PublishOptions } from "./pushd.js";
+import type { Client, PublishOptions } from "./pushd.js";
 /** A snapshot of the arguments of publish or end, which the application may reuse while the event is queued. */
 export declare class Publication {
     topic: string;
@@ -18,14 +18,18 @@ export declare class Publication {
     json: boolean;
     /** Whether a batch stores exactly what a request of its own would. */
     batchable: boolean;
+    /** @type {string | undefined} of the command */
+    text: string | undefined;
     /** @param {string} topic @param {any} data @param {PublishOptions} options @param {"events"|"end"} route */
     constructor(topic: string, data: any, options: PublishOptions, route: "events" | "end");
-    /** The path and options of a request of its own. @returns {Promise<[string, RequestInit]>} */
-    request(): Promise<[string, RequestInit]>;
-    /** The event as an item of a batch. */
-    item(): string;
+    /** The path and options of a request of its own. @param {Client} client @returns {Promise<[string, RequestInit]>} */
+    request(client: Client): Promise<[string, RequestInit]>;
+    /** The event as an item of a batch. @param {object} [fields] */
+    item(fields?: object): string;
+    /** The event as the argument of a WebSocket's publish command. */
+    command(): string;
 }
 /** The path and options of a batch request. @param {string[]} items @param {string} [ack] @returns {[string, RequestInit]} */
 export declare function batchRequest(items: string[], ack?: string): [string, RequestInit];
 /** One event of a batch as JSON. The HTTP API's field names work too. @param {any} event @returns {Promise<string>} */
-export declare function batchItem({ topic, data, data_base64, event_id, id, type, content_type, contentType, headers, ack, if_match, ifMatch, ...unknown }: any): Promise<string>;
+export declare function batchItem({ topic, data, data_base64, event_id, id, type, content_type, contentType, header, headers, ack, if_match, ifMatch, ...unknown }: any): Promise<string>;

@@ -1,5 +1,6 @@
 import type { Publication } from "./publication.js";
 import type { Client, Published } from "./pushd.js";
+import type { Socket } from "./socket.js";
 export type Pending = {
     event: Publication;
     settle: (result: any, failed?: boolean) => void;
@@ -45,17 +46,24 @@ export declare class Publisher {
 /** Consecutive publishes to one topic. */
 export declare class TopicQueue {
     client: Client;
+    tokens: import("./tokens.js").Tokens;
     /** @type {Pending[]} */
     waiting: Pending[];
     finished: boolean;
     limit: number;
     pause: AbortController;
     unsettled: number;
+    /** @type {(() => void) | undefined} extends the pipeline, while there is one */
+    flush: (() => void) | undefined;
     /** @param {Client} client */
     constructor(client: Client);
     /** @param {Publication} event @returns {Promise<Published>} */
     add(event: Publication): Promise<Published>;
     drain(): Promise<void>;
+    /** The WebSocket for a call's first attempt, if one can replace the request. @param {Pending} call */
+    socketFor({ event, failures, alone }: Pending): Socket | undefined;
+    /** Sends the leading ephemeral events, and those that follow meanwhile, until all have a reply. @param {Socket} socket */
+    pipeline(socket: Socket): Promise<void>;
     /** Removes the calls of the next request from the queue. */
     take(): {
         calls: Pending[];

@@ -1,6 +1,4 @@
-export type Transport = "ws" | "sse" | "longpoll" | "poll";
-export type State = "connecting" | "open" | "closed";
-export type PushdEvent = {
+export type PushdEvent<T = any> = {
     topic: string;
     offset?: number;
     epoch?: number;
@@ -9,11 +7,25 @@ export type PushdEvent = {
     type?: string;
     content_type?: string;
     headers?: Record<string, string>;
-    data: any;
+    data: T;
     cursor?: string;
     sender?: string;
     end?: boolean;
 };
+export type Page<T = any> = {
+    events: PushdEvent<T>[];
+    cursor: string;
+    up_to_date: boolean;
+    gaps?: Gap[];
+    ended?: boolean;
+    has_older?: boolean;
+    older_expired?: boolean;
+    before?: number;
+    epoch?: number;
+};
+export type Transport = "ws" | "sse" | "longpoll" | "poll";
+export type State = "connecting" | "open" | "closed";
+export type ConnectionState = State | "reconnecting";
 export type Published = {
     topic: string;
     offset?: number;
@@ -29,17 +41,6 @@ export type Gap = {
     from: number;
     to: number;
     reason: "expired" | "deleted" | "epoch_changed";
-};
-export type Page = {
-    events: PushdEvent[];
-    cursor: string;
-    up_to_date: boolean;
-    gaps?: Gap[];
-    ended?: boolean;
-    has_older?: boolean;
-    older_expired?: boolean;
-    before?: number;
-    epoch?: number;
 };
 export type Member = {
     id: string;
@@ -80,6 +81,10 @@ export type ClientOptions = {
      * "open" while all subscriptions are
      */
     onState?: (state: State) => void;
+    /**
+     * unlike onState, it ignores subscriptions that come and go
+     */
+    onConnectionState?: (state: ConnectionState) => void;
     /**
      * longest wait for an answer before the client tries again elsewhere; 5000 by default
      */
@@ -123,6 +128,10 @@ export type PublishOptions = {
      */
     ifMatch?: number;
     /**
+     * alias of headers
+     */
+    header?: Record<string, string>;
+    /**
      * alias of id
      */
     event_id?: string | number;
@@ -153,6 +162,10 @@ export type FilterOptions = {
      * only events that have one of the values for each name
      */
     headers?: Record<string, string | string[]>;
+    /**
+     * alias of headers
+     */
+    header?: Record<string, string | string[]>;
 };
 export type HistoryOptions = {
     /**
@@ -177,7 +190,7 @@ export type HistoryOptions = {
     limit?: number;
     signal?: AbortSignal;
 };
-export type SubscribeOptions = {
+export type SubscribeOptions<T = any> = {
     /**
      * only events of these types or patterns, such as order.*
      */
@@ -191,11 +204,16 @@ export type SubscribeOptions = {
      */
     headers?: FilterOptions["headers"];
     /**
+     * alias of headers
+     */
+    header?: FilterOptions["header"];
+    /**
      * called in order; the next event waits until a returned promise has settled
      */
-    onEvent?: (event: PushdEvent) => any;
+    onEvent?: (event: PushdEvent<T>) => any;
     /**
-     * events were deleted before this subscription could read them, or a topic was deleted
+     * events were deleted before this subscription could read them, or a topic was deleted;
+     * console.warn by default
      */
     onGap?: (gap: Gap) => any;
     /**
@@ -234,15 +252,22 @@ export type SubscribeOptions = {
     pollMs?: number;
 };
 /**
+ * @template [T=any]
+ * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, type?: string, content_type?: string,
+ *   headers?: Record<string, string>, data: T, cursor?: string, sender?: string, end?: boolean}} PushdEvent data: a JSON value, a string,
+ *   or a Uint8Array; sender: the sub of the publisher's token; end: the topic ends with this event
+ */
+/**
+ * @template [T=any]
+ * @typedef {{events: PushdEvent<T>[], cursor: string, up_to_date: boolean, gaps?: Gap[], ended?: boolean,
+ *   has_older?: boolean, older_expired?: boolean, before?: number, epoch?: number}} Page the last four only with before
+ */
+/**
  * @typedef {"ws"|"sse"|"longpoll"|"poll"} Transport WebSocket, Server-Sent Events, long polls, short polls
  * @typedef {"connecting"|"open"|"closed"} State
- * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, type?: string, content_type?: string,
- *   headers?: Record<string, string>, data: any, cursor?: string, sender?: string, end?: boolean}} PushdEvent data: a JSON value, a string,
- *   or a Uint8Array; sender: the sub of the publisher's token; end: the topic ends with this event
+ * @typedef {State|"reconnecting"} ConnectionState "reconnecting" from a failure until a subscription is open again
  * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, cursor?: string, duplicate: boolean}} Published
  * @typedef {{topic: string, epoch: number, from: number, to: number, reason: "expired"|"deleted"|"epoch_changed"}} Gap events that are gone
- * @typedef {{events: PushdEvent[], cursor: string, up_to_date: boolean, gaps?: Gap[], ended?: boolean,
- *   has_older?: boolean, older_expired?: boolean, before?: number, epoch?: number}} Page the last four only with before
  * @typedef {{id: string, info?: any, status?: any, connections?: number, since?: string, nodes?: string[]}} Member
  * @typedef {{topic: string, count: number, members?: Member[], joined?: Member[], updated?: Member[], left?: Member[], next?: string}} Presence
  *
@@ -253,6 +278,7 @@ export type SubscribeOptions = {
  *   a permission. "" reads public topics
  * @property {RequestCredentials} [credentials] "include" sends cookies to other origins
  * @property {(state: State) => void} [onState] "open" while all subscriptions are
+ * @property {(state: ConnectionState) => void} [onConnectionState] unlike onState, it ignores subscriptions that come and go
  * @property {number} [timeoutMs] longest wait for an answer before the client tries again elsewhere; 5000 by default
  * @property {number} [pingMs] longest silence before the client checks a connection; 25000 by default. Event streams can't be
  *   checked, only opened anew, and an idle one is silent for 15000
@@ -268,6 +294,7 @@ export type SubscribeOptions = {
  * @property {Record<string, string>} [headers] kept with the event
  * @property {"quorum"|"none"} [ack] "none": not stored, for who reads just now
  * @property {number} [ifMatch] store the event only if this is the topic's last offset
+ * @property {Record<string, string>} [header] alias of headers
  * @property {string|number} [event_id] alias of id
  * @property {string} [content_type] alias of contentType
  * @property {number} [if_match] alias of ifMatch
@@ -278,6 +305,7 @@ export type SubscribeOptions = {
  * @property {string|string[]} [types] only events of these types or patterns, such as order.*
  * @property {string|string[]} [type] alias of types
  * @property {Record<string, string|string[]>} [headers] only events that have one of the values for each name
+ * @property {Record<string, string|string[]>} [header] alias of headers
  *
  * @typedef {object} HistoryOptions
  * @property {string|number|Date} [after] earliest by default
@@ -286,13 +314,17 @@ export type SubscribeOptions = {
  * @property {number} [epoch] with before: fails with events_gone if the topic has another epoch
  * @property {number} [limit] 100 by default
  * @property {AbortSignal} [signal]
- *
+ */
+/**
+ * @template [T=any]
  * @typedef {object} SubscribeOptions
  * @property {FilterOptions["types"]} [types] only events of these types or patterns, such as order.*
  * @property {FilterOptions["type"]} [type] alias of types
  * @property {FilterOptions["headers"]} [headers] only events that have one of the values for each name
- * @property {(event: PushdEvent) => any} [onEvent] called in order; the next event waits until a returned promise has settled
- * @property {(gap: Gap) => any} [onGap] events were deleted before this subscription could read them, or a topic was deleted
+ * @property {FilterOptions["header"]} [header] alias of headers
+ * @property {(event: PushdEvent<T>) => any} [onEvent] called in order; the next event waits until a returned promise has settled
+ * @property {(gap: Gap) => any} [onGap] events were deleted before this subscription could read them, or a topic was deleted;
+ *   console.warn by default
  * @property {(error: any) => any} [onError] every failure. If error.temporary, the client tries again
  * @property {(state: State) => any} [onState]
  * @property {(change: Presence) => any} [onPresence] first with the first page of members, then with joined, updated or left; when polling, always with that page
@@ -307,12 +339,16 @@ import { Members, Subscription } from "./subscription.js";
 import { PushdError, escapeSegment } from "./wire.js";
 export declare class Client {
     nodes: string[];
-    token: string;
     getToken: (() => string | Promise<string>) | undefined;
     /** @type {State} "open" while all subscriptions are */
     state: State;
+    /** @type {ConnectionState} whether the client reaches pushd; "closed" without subscriptions */
+    connectionState: ConnectionState;
     /** @param {ClientOptions} [options] */
     constructor({ url, token, getToken, ...options }?: ClientOptions);
+    /** The token in use. @type {string} */
+    get token(): string;
+    set token(token: string);
     /** The URL of the node in use. */
     get base(): string;
     /** Switches to the next node. @deprecated The client fails over automatically. */
@@ -349,9 +385,9 @@ export declare class Client {
     /**
      * Reads a page of stored events, oldest first. To continue forward, pass its cursor as after; backward, its before as before.
      * With a filter, a page can be short or empty although there is more: check up_to_date or has_older.
-     * @param {string|string[]} topics @param {HistoryOptions & FilterOptions} [options] @returns {Promise<Page>}
+     * @template [T=any] @param {string|string[]} topics @param {HistoryOptions & FilterOptions} [options] @returns {Promise<Page<T>>}
      */
-    history(topics: string | string[], options?: HistoryOptions & FilterOptions): Promise<Page>;
+    history<T = any>(topics: string | string[], options?: HistoryOptions & FilterOptions): Promise<Page<T>>;
     /**
      * Lists who is in a topic. Give next as after to read on.
      * @param {string} topic @param {{after?: string, limit?: number, signal?: AbortSignal}} [options] @returns {Promise<Presence>}
@@ -361,14 +397,17 @@ export declare class Client {
         limit?: number;
         signal?: AbortSignal;
     }): Promise<Presence>;
-    /** Subscribes to topics and patterns until close(). @param {string|string[]} topics @param {SubscribeOptions} [options] */
-    subscribe(topics: string | string[], options?: SubscribeOptions): Subscription;
+    /**
+     * Subscribes to topics and patterns until close(). T is the type of the payloads, which is not checked.
+     * @template [T=any] @param {string|string[]} topics @param {SubscribeOptions<T>} [options] @returns {Subscription<T>}
+     */
+    subscribe<T = any>(topics: string | string[], options?: SubscribeOptions<T>): Subscription<T>;
     /**
      * Switches to a new token, from getToken unless one is given. Open subscriptions continue with its permissions and presence info.
      * @param {string} [token] @returns {Promise<void>}
      */
     refreshToken(token?: string): Promise<void>;
-    /** Closes all subscriptions. */
+    /** Closes all subscriptions, and discards the token if there is a getToken. Earlier calls finish with the old token. */
     close(): void;
     /**
      * Makes any request of the API, such as request("/v1/cluster"), and resolves when the answer is complete. An answer

@@ -1,11 +1,12 @@
 import { PushdError } from "./wire.js";
-import type { Client } from "./pushd.js";
+import type { Publication } from "./publication.js";
+import type { Client, Published } from "./pushd.js";
 import type { Subscription } from "./subscription.js";
 export declare const MAX_SUBSCRIPTIONS = 100;
 export declare const MAX_BACKLOG: number;
 /** What a shared connection has received for one subscription. */
 export declare class Reader {
-    sub: Subscription;
+    sub: Subscription<any>;
     id: number;
     /** @type {{p: any, size: number}[]} */
     queue: {
@@ -23,6 +24,7 @@ export declare class Reader {
 /** One WebSocket, shared by subscriptions. Every command is answered, so silence behind one means that the connection is dead. */
 export declare class Socket {
     client: Client;
+    tokens: import("./tokens.js").Tokens;
     base: string;
     /** @type {Map<number, Reader>} */
     readers: Map<number, Reader>;
@@ -31,30 +33,50 @@ export declare class Socket {
     token: string;
     refreshedAt: number;
     heard: boolean;
-    /** @type {Map<number, (err: PushdError) => void>} */
-    refusals: Map<number, (err: PushdError) => void>;
     ws: any;
     timer: number | undefined;
     refreshTimer: number | undefined;
     nextToken: string | undefined;
+    /** @type {{max_message_bytes: number, max_commands_per_second: number} | undefined} older nodes send none */
+    hello: {
+        max_message_bytes: number;
+        max_commands_per_second: number;
+    } | undefined;
+    /** @type {Map<number, (reply: any) => void>} what to do with the reply to a command, by its id */
+    replies: Map<number, (reply: any) => void>;
+    /** @type {Set<(reply: any) => void>} those of replies that belong to publishes */
+    publishes: Set<(reply: any) => void>;
+    refreshing: number;
+    overlapped: boolean;
+    expecting: boolean;
     /** @param {Client} client */
     constructor(client: Client);
     open(): Promise<void>;
-    /** @param {string[]} topics */
-    takes(topics: string[]): boolean;
+    /** A subscription that has not failed also takes a socket to another node than the client's. @param {Subscription} sub */
+    takes(sub: Subscription): boolean | {
+        max_message_bytes: number;
+        max_commands_per_second: number;
+    } | undefined;
+    /** @param {Subscription} sub */
+    overlaps(sub: Subscription): boolean;
+    /** Whether publishing here has the result of a request: as the same user, and within the limits that close a socket. @param {Publication} event */
+    carries(event: Publication): "" | boolean | undefined;
+    /** A late reply fails only this publish: its partition may lack a leader. @param {Publication} event @returns {Promise<Published>} */
+    publish(event: Publication): Promise<Published>;
     /** @param {Subscription} sub */
     join(sub: Subscription): Reader;
     /** @param {Reader} reader */
     subscribe({ id, sub }: Reader): void;
     /** @param {Reader} reader */
     leave(reader: Reader): void;
-    /** @param {Subscription} sub @param {object} change */
-    updateMember(sub: Subscription, change: object): void;
+    /** Sends a member's current info or status. Under a rate limit, the last value is sent later. @param {Subscription} sub @param {"info"|"status"} field */
+    updateMember(sub: Subscription, field: "info" | "status"): void;
     ping(): void;
-    /** @param {object} command @param {(err: PushdError) => void} [refused] */
-    send(command: object, refused?: (err: PushdError) => void, id?: number): void;
+    /** @param {object} command @param {(reply: any) => void} [replied] */
+    send(command: object, replied?: (reply: any) => void, id?: number): void;
     /** Ends the connection unless something comes soon. */
     expect(): void;
+    unreachable(): PushdError;
     /** @param {number} ms @param {() => void} then */
     after(ms: number, then: () => void): void;
     /** @param {string} text */
@@ -71,6 +93,8 @@ export declare class Socket {
     report(err: any): void;
     /** @param {number} code @param {string} reason */
     closed(code: number, reason: string): void;
-    /** @param {any} [failure] */
+    /** Takes the socket out of use. Without a failure, publishes in flight still get their replies. @param {any} [failure] */
     end(failure?: any): void;
+    abandon(): void;
+    release(): void;
 }

@@ -1,5 +1,5 @@
 import type { Member, Presence, PushdEvent, State, Transport } from "./pushd.js";
-/** @import { Client, Member, Presence, PushdEvent, State, SubscribeOptions, Transport } from "./pushd.js" */
+/** @import { Client, Gap, Member, Presence, PushdEvent, State, SubscribeOptions, Transport } from "./pushd.js" */
 /** @import { SharedStream } from "./shared.js" */
 /** @import { Socket } from "./socket.js" */
 /** @type {Transport[]} */
@@ -8,8 +8,9 @@ export declare const TRANSPORTS: Transport[];
  * A subscription, from client.subscribe(). Without onEvent it is read by a loop:
  *
  *   for await (const event of client.subscribe("chat.lobby")) console.log(event.data);
+ * @template [T=any] the type of the payloads
  */
-export declare class Subscription {
+export declare class Subscription<T = any> {
     topics: string[];
     /** @type {Transport} the transport in use */
     via: Transport;
@@ -30,8 +31,8 @@ export declare class Subscription {
     setInfo(info?: any): void;
     /** Replaces this member's status, which unlike info is never set by the token. @param {any} status JSON, at most 1 KiB; null clears it */
     setStatus(status?: any): void;
-    /** @returns {AsyncGenerator<PushdEvent, void, void>} */
-    [Symbol.asyncIterator](): AsyncGenerator<PushdEvent, void, void>;
+    /** @returns {AsyncGenerator<PushdEvent<T>, void, void>} */
+    [Symbol.asyncIterator](): AsyncGenerator<PushdEvent<T>, void, void>;
 }
 /** The members of one topic by id. Give take() what onPresence gets. @extends {Map<string, Member>} */
 export declare class Members extends Map<string, Member> {

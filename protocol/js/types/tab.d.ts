@@ -27,7 +27,7 @@ export declare class Tab {
     get multiplexed(): boolean;
     /** Whether the page is hidden and has subscriptions that would hold HTTP/1.1 connections. */
     get competing(): boolean;
-    get streaming(): import("./subscription.js").Subscription[];
+    get streaming(): import("./subscription.js").Subscription<any>[];
     /** Decides again whether to yield. */
     review(): Promise<void>;
 }

@@ -1,13 +1,18 @@
 import type { Client } from "./pushd.js";
 /** @import { Client } from "./pushd.js" */
-/** Obtains and replaces a client's token. Concurrent callers share one call of getToken. */
+/**
+ * Obtains and replaces the token of one sign-in, which lasts until client.close(). Concurrent callers share one call of getToken.
+ * A call keeps the Tokens that it began with. After close() they fetch nothing, because getToken may then speak for another user.
+ */
 export declare class Tokens {
     client: Client;
+    token: string;
     /** @type {Promise<string> | undefined} */
     fetching: Promise<string> | undefined;
     doubted: boolean;
-    /** @param {Client} client */
-    constructor(client: Client);
+    /** @param {Client} client @param {string} token */
+    constructor(client: Client, token: string);
+    get renewable(): boolean;
     /** The token in use, fetched if there is none. @returns {Promise<string>} */
     current(): Promise<string>;
     /** Replaces the token. After a failure the previous one stays in use. @returns {Promise<string>} */
@@ -16,7 +21,7 @@ export declare class Tokens {
     drop(used: string): boolean;
     /**
      * Whether err denies a permission and there is a different token, which may grant it.
-     * @param {string} used the client's token before the attempt; "" if the attempt fetched its own @param {any} err
+     * @param {string} used the token before the attempt; "" if the attempt fetched its own @param {any} err
      */
     renew(used: string, err: any): Promise<boolean>;
 }

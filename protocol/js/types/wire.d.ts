@@ -1,3 +1,4 @@
+export declare const UPLOAD_BYTES_PER_MS = 16;
 /** An error with a stable code, such as "forbidden". If temporary is true, the same request may succeed later. */
 export declare class PushdError extends Error {
     code: string;
