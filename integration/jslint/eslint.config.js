@@ -15,6 +15,5 @@ export default [
       "prefer-const": ["error", { destructuring: "all" }],
     },
   },
-  { files: ["**/*.jsx"], languageOptions: { parserOptions: { ecmaFeatures: { jsx: true } } } },
-  { files: ["integration/**", "**/testdata/**", "**/*.test.*js", "**/examples/**/*.mjs"], languageOptions: { globals: globals.node } },
+  { files: ["integration/**", "**/testdata/**", "**/*.test.*js", "**/examples/**/*.mjs", "protocol/js/server.js"], languageOptions: { globals: globals.node } },
 ];

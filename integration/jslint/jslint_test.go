@@ -24,8 +24,8 @@ var (
 	//go:embed eslint.config.js
 	eslintConfig []byte
 
-	scriptFile = regexp.MustCompile(`\.([cm]?js|jsx|d\.ts)$`)
-	nodeFile   = regexp.MustCompile(`/examples/.*\.mjs$`)
+	scriptFile = regexp.MustCompile(`\.([cm]?js|d\.ts)$`)
+	nodeFile   = regexp.MustCompile(`/examples/.*\.mjs$|^protocol/js/server\.js$`)
 	testFile   = regexp.MustCompile(`^integration/|/testdata/|\.test\.`)
 	ignoredDir = regexp.MustCompile(`^(\..+|node_modules|dist|bin|pushd-data|data-\d)$`)
 )
@@ -33,9 +33,10 @@ var (
 // rootDirs resolves the console's "../pushd.js" as a node serves it.
 const tsconfig = `{
   "compilerOptions": {
-    "noEmit": true, "strict": true, "allowJs": true, "checkJs": true, "skipLibCheck": true, "jsx": "preserve",
+    "noEmit": true, "strict": true, "allowJs": true, "checkJs": true, "skipLibCheck": true,
     "target": "es2023", "module": "preserve", "lib": ["es2023", "dom", "dom.iterable", "dom.asynciterable"],
-    "types": [%s], "rootDirs": ["edge", "protocol/js"], "paths": {"@pushd/client": ["./protocol/js/types/pushd.d.ts"]}
+    "types": [%s], "rootDirs": ["edge", "protocol/js"],
+    "paths": {"@pushd/client": ["./protocol/js/types/pushd.d.ts"], "@pushd/client/*": ["./protocol/js/types/*.d.ts"]}
   },
   "files": %s
 }`

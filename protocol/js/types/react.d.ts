@@ -1,0 +1,45 @@
+import type { LiveOptions, LiveSnapshot } from "./live-state.js";
+import type { Client, ConnectionState, Member, PushdEvent, State, SubscribeOptions } from "./pushd.js";
+export type Topics = string | string[] | null | undefined;
+/** @import { LiveOptions, LiveSnapshot } from "./live-state.js" */
+/** @import { Client, ConnectionState, FilterOptions, Member, PushdEvent, State, SubscribeOptions, Subscription } from "./pushd.js" */
+/** @typedef {string|string[]|null|undefined} Topics without any, a hook does not subscribe */
+/**
+ * The client's connectionState, for a banner. It does not change when components subscribe and unsubscribe.
+ * @param {Client} client @returns {ConnectionState}
+ */
+export declare function useConnectionState(client: Client): ConnectionState;
+/**
+ * Subscribes while the component is mounted, and returns the last events. error is why the subscription has closed.
+ * @template [T=any] @param {Client} client @param {Topics} topics
+ * @param {Omit<SubscribeOptions<T>, "presence"|"onPresence"> & {limit?: number}} [options] limit: events to keep; 100, or 0 with onEvent
+ * @returns {{events: PushdEvent<T>[], state: State, error: any}}
+ */
+export declare function useEvents<T = any>(client: Client, topics: Topics, options?: Omit<SubscribeOptions<T>, "presence" | "onPresence"> & {
+    limit?: number;
+}): {
+    events: PushdEvent<T>[];
+    state: State;
+    error: any;
+};
+/**
+ * Is present in a topic while the component is mounted, and returns its members. A new status or info is sent without rejoining.
+ * @param {Client} client @param {string|null|undefined} topic
+ * @param {NonNullable<SubscribeOptions["presence"]>} [presence] with watch, the user is not a member
+ * @returns {{members: Member[], count: number, error: any}} members: the first 100 and whoever has joined since
+ */
+export declare function usePresence(client: Client, topic: string | null | undefined, presence?: NonNullable<SubscribeOptions["presence"]>): {
+    members: Member[];
+    count: number;
+    error: any;
+};
+/**
+ * Loads state, continues from the position taken before the load, and loads again after a gap. The loaded state may already
+ * contain the first events, so reduce must ignore what it has seen. Other topics start anew; a new load function does not.
+ * @template S, [T=any] @param {Client} client @param {Topics} topics @param {LiveOptions<S, T>} options
+ * @returns {LiveSnapshot<S> & {update: (change: (state: S) => S) => void, reload: () => void}}
+ */
+export declare function useLiveState<S, T = any>(client: Client, topics: Topics, options: LiveOptions<S, T>): LiveSnapshot<S> & {
+    update: (change: (state: S) => S) => void;
+    reload: () => void;
+};

@@ -1,0 +1,49 @@
+import type { Client } from "./pushd.js";
+export type ResumableStreamOptions = {
+    /**
+     * it needs pub, sub, hist and end on the streams' topics
+     */
+    client: Client;
+    /**
+     * of the topics; "streams" by default
+     */
+    prefix?: string;
+    /**
+     * keeps a serverless function alive while it writes
+     */
+    waitUntil?: ((writing: Promise<unknown>) => void) | null;
+    /**
+     * called in the writer's process when its stream is stopped; abort the model here
+     */
+    onStop?: (id: string) => unknown;
+    /**
+     * resuming an ended stream yields its chunks instead of null
+     */
+    replayEnded?: boolean;
+    /**
+     * a reader fails after so long without a chunk; 120000 by default
+     */
+    silenceMs?: number;
+};
+export type ResumableStreamContext = {
+    /**
+     *   Resolves once any process can resume the stream, which is written whether or not the result is read. It fails with
+     *   stream_exists if the id is taken, and returns null if the stream was stopped before it began
+     */
+    createNewResumableStream: (id: string, makeStream: () => ReadableStream<string>, skipCharacters?: number) => Promise<ReadableStream<string> | null>;
+    /**
+     *   All chunks from the beginning; undefined if the stream is unknown, null if it has ended
+     */
+    resumeExistingStream: (id: string, skipCharacters?: number) => Promise<ReadableStream<string> | null | undefined>;
+    /**
+     *   Creates the stream, or resumes it if it exists
+     */
+    resumableStream: (id: string, makeStream: () => ReadableStream<string>, skipCharacters?: number) => Promise<ReadableStream<string> | null>;
+    hasExistingStream: (id: string) => Promise<null | true | "DONE">;
+    /**
+     * Ends the stream from any process. Its readers finish without an error
+     */
+    stop: (id: string) => Promise<void>;
+};
+/** @param {ResumableStreamOptions} options @returns {ResumableStreamContext} */
+export declare function createResumableStreamContext(options: ResumableStreamOptions): ResumableStreamContext;
