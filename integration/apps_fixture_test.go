@@ -35,10 +35,14 @@ type exampleApp struct {
 
 func startExampleApp(t *testing.T, name string) *exampleApp {
 	t.Parallel()
+	return startExampleAppIn(t, appsDir, name)
+}
+
+func startExampleAppIn(t *testing.T, apps, name string) *exampleApp {
 	a := &exampleApp{test: t, browser: startBrowser(t), process: &process{t: t, name: name, client: freeAddr(t), stderr: &tailBuffer{}}}
 	_, port, _ := strings.Cut(a.client, ":")
 	a.scratch = t.TempDir()
-	a.cmd = exec.Command(tool.Find(t, "node"), appsDir+"/start.mjs", name, "--port", port, "--port-offset", strconv.Itoa(freeOffset(t)))
+	a.cmd = exec.Command(tool.Find(t, "node"), apps+"/start.mjs", name, "--port", port, "--port-offset", strconv.Itoa(freeOffset(t)))
 	a.cmd.Env = append(os.Environ(), "TMPDIR="+a.scratch)
 	a.cmd.Stdout, a.cmd.Stderr = a.stderr, a.stderr
 	a.launch()
@@ -196,7 +200,9 @@ func (p appPage) reload(untilShown string) {
 }
 
 // screenshot saves a picture if PUSHD_SCREENSHOTS names a directory.
-func (p appPage) screenshot(name string) {
+func (p appPage) screenshot(name string) { p.screenshotAt(name, 1100) }
+
+func (p appPage) screenshotAt(name string, width int) {
 	dir := os.Getenv("PUSHD_SCREENSHOTS")
 	if dir == "" {
 		return
@@ -204,7 +210,7 @@ func (p appPage) screenshot(name string) {
 	var picture struct{ Data []byte }
 	if err := cmp.Or(
 		p.tab.call("Page.bringToFront", nil, nil),
-		p.tab.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1100, "height": 700, "deviceScaleFactor": 1, "mobile": false}, nil),
+		p.tab.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": 700, "deviceScaleFactor": 1, "mobile": false}, nil),
 		p.tab.call("Page.captureScreenshot", nil, &picture),
 	); err != nil {
 		p.t.Fatal(err)

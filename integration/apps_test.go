@@ -153,10 +153,15 @@ func TestExampleAppWebhooks(t *testing.T) {
 	acme.eval(`$("outage").checked = true, $("outage").onchange()`)
 	acme.click("Create an order")
 	acme.shows("500 simulated outage")
+	acme.until(`texts("#webhooks .row .bad").join() === "failing"`)
+	acme.screenshot("webhooks-failing")
+	acme.want(fmt.Sprintf(`outcome((await direct(%q)).request("/v1/cluster"))`, app.logged(`Console: \S+ \(sign in with: (\S+)\)`)), "allowed")
+	acme.want(`(await fetch("/demo-endpoint", { method: "POST", body: "{}" })).text()`, "invalid signature")
 
 	app.crashNode("customers.acme.orders")
 	acme.eval(`$("outage").click()`)
 	acme.shows("200 Resend")
+	acme.until(`texts("#webhooks .row .badge").join() === "active"`)
 	acme.screenshot("webhooks")
 
 	url, nextDelivery := customerEndpoint(t)

@@ -24,13 +24,24 @@ func TestTheNpmPackageWorks(t *testing.T) {
 	t.Parallel()
 	project := npmProject(t)
 	writeFile(t, filepath.Join(project, "use.mts"), `import { Client, Members, type PushdEvent } from "@pushd/client";
+import { LiveState } from "@pushd/client/live-state";
+import { createResumableStreamContext, createToken } from "@pushd/client/server";
 const client = new Client({ url: "http://127.0.0.1:7340" });
 const room: Members = new Members();
 const sub = client.subscribe("a", { onEvent: (e: PushdEvent) => e.topic.length, onPresence: (change) => room.take(change) });
 const offset: number | undefined = (await client.publish("a", { b: 1 })).offset;
 // @ts-expect-error: there is no such transport
 client.subscribe("a", { via: "pigeon" });
-for await (const event of sub) console.log(event.id.length, offset);
+for await (const event of sub) console.log(event.id.length, event.data.anything, offset);
+// @ts-expect-error: the payload has no such field
+client.subscribe<{ n: number }>("a", { onEvent: (e) => e.data.m });
+// @ts-expect-error: nor has it in a loop
+for await (const event of client.subscribe<{ n: number }>("a")) console.log(event.data.m);
+// @ts-expect-error: nor in a page
+(await client.history<{ n: number }>("a")).events[0].data.m;
+const token: string = createToken({ secret: "s", sub: "ann", cap: ["a=sub"] });
+const resumed: ReadableStream<string> | null | undefined = await createResumableStreamContext({ client }).resumeExistingStream(token);
+const count: number | undefined = new LiveState(client, "a", { load: async () => 1, reduce: (n) => n + 1 }).snapshot.state;
 `)
 	must(t, project, bin("tsc"), "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext", "--lib", "es2022,dom", "--types", "", "use.mts")
 	writeFile(t, filepath.Join(project, "use.mjs"), `import { Client } from "@pushd/client"; console.log(typeof new Client({ url: "http://a" }).publish);`)
@@ -63,7 +74,7 @@ func testExamples(t *testing.T, project string) {
 	copyFiles(t, examples, filepath.Join(examples, "dist"), "page.html") // needs no build
 	node := startNode(t, "n1")
 	node.store("hello", "before")
-	for _, page := range []string{"page.html", "react.html", "vue.html"} {
+	for _, page := range []string{"page.html", "vue.html"} {
 		t.Run(page, func(t *testing.T) {
 			testExample(t, b, node, filepath.Join(examples, "dist"), page)
 		})

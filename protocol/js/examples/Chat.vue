@@ -10,6 +10,7 @@ onMounted(() => {
   client.subscribe("hello", {
     after: "-20",
     onEvent: (event) => { events.value = [...events.value, event].slice(-20); },
+    onGap: () => { events.value = []; }, // the list must not hide missing events
   });
 });
 onUnmounted(() => client.close());

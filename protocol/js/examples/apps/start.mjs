@@ -2,6 +2,7 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,6 +11,7 @@ import { parseArgs, promisify } from "node:util";
 
 /** The node settings that each application needs. */
 const settings = new Map([
+  ["board", []],
   ["chat", []],
   ["stream", []],
   ["dashboard", ["--auth-public", "devices.*=sub,hist", "--auth-keys-file", "keys.jsonl"]],
@@ -78,6 +80,19 @@ async function startCluster(offset, flags) {
   env.PUSHD_SERVER = urls.join(",");
   writeFileSync(join(cwd, "status.token"), await run(pushctl, ["token", ...auth, "--sub", "start", "--cap", "$cluster=admin"]));
   await run(pushctl, ["cluster", "wait", "--nodes", "3", "--timeout", "2m", "--token-file", "status.token"]);
+  const admin = await run(pushctl, ["token", ...auth, "--sub", "admin", "--cap", "**=*", "--cap", "$**=*", "--ttl", "24h"]);
+  console.log(`Console: ${urls[1]}/console/ (sign in with: ${admin})`);
+}
+
+/** Compiles the board's page. Without minification React is its development build, in which StrictMode takes effect. */
+async function buildBoard() {
+  let esbuild;
+  try {
+    esbuild = createRequire(import.meta.url).resolve("esbuild/bin/esbuild");
+  } catch {
+    throw new Error(`the board needs React and esbuild: run "npm ci" in ${resolve(here, "../..")}`);
+  }
+  await run(esbuild, [join(here, "board/page.tsx"), "--bundle", "--format=esm", "--outfile=board.js"]);
 }
 
 /** Starts PostgreSQL on a socket in a private directory, and returns its URL. */
@@ -118,6 +133,7 @@ async function main() {
   await run(pushctl, ["version"]).catch(() => {
     throw new Error(`cannot run ${pushctl}: run "make build", or set PUSHD_BINARY to the path of pushd`);
   });
+  if (app === "board") await buildBoard();
   const database = app === "dashboard" && (await startDatabase());
   if (database) await prepareOutbox(database);
   await startCluster(Number(values["port-offset"]), flags);

@@ -1,4 +1,5 @@
 // The backend decides who is in which room. Messages go from the pages straight to pushd.
+import { revokeTokens } from "@pushd/client/server";
 import { connect, json, sign, tokenSeconds } from "../shared/backend.mjs";
 import { HttpError, demoLogin, serve, sessions } from "../shared/http.mjs";
 
@@ -10,10 +11,7 @@ const rooms = [
 const pushd = connect("chat.general=sub,pub,hist", "$revocations=admin", "$policies=admin");
 
 /** Makes every page of a user fetch a new token. @param {string} sub */
-async function revoke(sub) {
-  const until = Math.ceil(Date.now() / 1000) + tokenSeconds;
-  await pushd.request("/v1/revocations", json("POST", { sub, until }));
-}
+const revoke = (sub) => revokeTokens(pushd, { sub, until: Math.ceil(Date.now() / 1000) + tokenSeconds });
 
 await pushd.request("/v1/policies/chat.*", json("PUT", { max_age: "90d", max_events: "unlimited" }));
 if ((await pushd.history("chat.general", { limit: 1 })).events.length === 0) {

@@ -2,11 +2,11 @@
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { json } from "node:stream/consumers";
+import { buffer } from "node:stream/consumers";
 import { Client } from "@pushd/client";
 import { nodes } from "./backend.mjs";
 
-/** @typedef {{body: Record<string, any>, readonly user: string}} Call Reading `user` requires a login. */
+/** @typedef {{body: Record<string, any>, raw: Uint8Array, headers: import("node:http").IncomingHttpHeaders, readonly user: string}} Call Reading `user` requires a login. */
 /** @typedef {Record<string, (call: Call) => unknown>} Routes */
 
 const maxBodyBytes = 16384;
@@ -38,10 +38,13 @@ export const demoLogin = (users) => ({
 /** @param {import("node:http").IncomingMessage} request @returns {Promise<Call>} */
 async function readCall(request) {
   if (!(Number(request.headers["content-length"]) <= maxBodyBytes)) throw new HttpError(413, `send a Content-Length of at most ${maxBodyBytes}`);
-  const body = await json(request).catch(() => null);
+  const raw = await buffer(request);
+  const body = await new Response(raw).json().catch(() => null);
   if (!body || typeof body !== "object") throw new HttpError(400, "the body must be a JSON object");
   return {
     body,
+    raw,
+    headers: request.headers,
     get user() {
       const user = sessions.get(String(request.headers["x-session"]));
       if (!user) throw new HttpError(401, "sign in first");
@@ -50,14 +53,14 @@ async function readCall(request) {
   };
 }
 
-/** Serves the page next to a module, and its POST routes. @param {string} moduleUrl @param {Routes} [routes] */
-export async function serve(moduleUrl, routes = {}) {
+/** Serves the page next to a module, and its POST routes. @param {string} moduleUrl @param {Routes} [routes] @param {string} [script] its URL */
+export async function serve(moduleUrl, routes = {}, script = "page.js") {
   const read = (/** @type {string} */ path) => readFileSync(new URL(path, moduleUrl), "utf8");
   // Serving the client from here lets the page load while any node is down.
   const client = await new Client({ url: nodes }).request("/pushd.js", { tries: 8 });
   const files = new Map([
     ["/", ["text/html", read("index.html")]],
-    ["/page.js", ["text/javascript", read("page.js")]],
+    ["/page.js", ["text/javascript", read(script)]],
     ["/shared/ui.js", ["text/javascript", read("../shared/ui.js")]],
     ["/shared/style.css", ["text/css", read("../shared/style.css")]],
     ["/pushd.js", ["text/javascript", await client.text()]],

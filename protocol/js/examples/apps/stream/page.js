@@ -2,6 +2,7 @@ import { Client } from "@pushd/client";
 import { $, call, h, notify, showError, showState, signIn } from "../shared/ui.js";
 
 const silenceMs = 60000;
+const outcomes = new Map([["complete", "Complete"], ["stopped", "Stopped"], ["failed", "Failed"]]);
 
 await signIn();
 const client = new Client({ url: await call("/nodes"), getToken: () => call("/token"), onState: showState });
@@ -19,7 +20,7 @@ function show() {
   $("output").replaceChildren(h("p", {}, paragraph));
   $("progress").textContent = topic ? "Waiting" : "No response yet";
   $("stop").disabled = !topic;
-  $("stop").onclick = () => client.end(topic, "Stopped");
+  $("stop").onclick = () => client.end(topic, "stopped");
   if (!topic) return;
 
   // A writer that crashes never ends its topic.
@@ -39,14 +40,15 @@ function show() {
       $("stop").disabled = true;
       if ($("progress").textContent === "Waiting") $("progress").textContent = "This response is not available";
     },
-    onEvent: ({ offset, data, end }) => {
-      if (count === 0 && offset !== 1) notify("The beginning of this response has expired.");
+    onEvent: ({ offset, type, data, end }) => {
+      if (type === "start") return;
+      if (count === 0 && offset !== 2) notify("The beginning of this response has expired.");
       if (!end) {
         count++;
         paragraph.appendData(data);
         if (data.endsWith("\n")) $("output").append(h("p", {}, (paragraph = new Text())));
       }
-      $("progress").textContent = `${end ? data : "Streaming"}: ${count} tokens`;
+      $("progress").textContent = `${end ? outcomes.get(data) : "Streaming"}: ${count} tokens`;
     },
   });
 }

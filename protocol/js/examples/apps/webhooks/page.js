@@ -5,9 +5,10 @@ import { $, button, call, clock, h, notify, signIn } from "../shared/ui.js";
 /** @typedef {{id: string, url: string, state: string, state_reason?: string, attempts: Attempt[]}} Webhook */
 
 const refreshMs = 2000;
+const demoURL = `${location.origin}/demo-endpoint`;
 
 await signIn();
-const { customer, topics, failing } = await call("/account");
+const { customer, topics, failing, demoSecret } = await call("/account");
 const client = new Client({ url: await call("/nodes"), getToken: () => call("/token") });
 let shown = "";
 
@@ -40,9 +41,11 @@ function card({ id, url, state, state_reason = "", attempts }) {
     notify("Replay started.");
   });
   const remove = button("Delete", () => api("DELETE", `/${id}`).then(refresh));
+  const failing = state === "active" && state_reason !== ""; // it stays active while deliveries are retried
+  const badge = h("span", { className: failing ? "badge bad" : `badge ${state}` }, failing ? "failing" : state);
   const columns = ["Time", "Event", "Attempt", "Status", "Error", ""].map((name) => h("th", {}, name));
   return h("section", { className: "card", id },
-    h("div", { className: "row" }, h("b", { className: "grow" }, url), h("span", { className: `badge ${state}` }, state), replay, remove),
+    h("div", { className: "row" }, h("b", { className: "grow" }, url), badge, replay, remove),
     h("small", {}, state_reason),
     h("table", {}, h("tr", {}, ...columns), ...attempts.map((attempt) => attemptRow(id, attempt))));
 }
@@ -66,13 +69,14 @@ function poll() {
 }
 
 $("me").textContent = `Signed in as ${customer} (demo login)`;
-$("url").value = `${location.origin}/demo-endpoint`;
+$("url").value = demoURL;
 $("outage").checked = failing;
 $("outage").onchange = () => call("/outage", { failing: $("outage").checked });
 $("order").onclick = () => call("/order");
 $("form").onsubmit = async (event) => {
   event.preventDefault();
-  const { secret } = await api("POST", "", { url: $("url").value, topics });
+  const url = $("url").value;
+  const { secret } = await api("POST", "", { url, topics, secret: url === demoURL ? demoSecret : undefined });
   notify(`Copy the signing secret, which is shown once: ${secret} `);
   await refresh();
 };
