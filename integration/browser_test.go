@@ -28,7 +28,7 @@ const browserVariable = "PUSHD_BROWSER"
 // and closed over its DevTools port. What they show comes from a server of the test's own, to
 // which they report.
 type browser struct {
-	t     *testing.T
+	t     testing.TB
 	tools string // URL of its DevTools
 	pages *httptest.Server
 
@@ -64,7 +64,7 @@ type pageReport struct {
 }
 
 // startBrowser finds a browser, or skips the test. The tests of a run share it.
-func startBrowser(t *testing.T) *browser {
+func startBrowser(t testing.TB) *browser {
 	t.Helper()
 	notShort(t)
 	path := os.Getenv(browserVariable)
@@ -156,7 +156,7 @@ func devTools(said io.Reader) (string, error) {
 type devTarget struct{ ID, WebSocketDebuggerURL string }
 
 // newTab opens an address in a tab, which is closed when the test ends.
-func (b *browser) newTab(t *testing.T, address string) (made devTarget) {
+func (b *browser) newTab(t testing.TB, address string) (made devTarget) {
 	t.Helper()
 	b.tool(http.MethodPut, "/json/new?"+url.QueryEscape(address), &made)
 	t.Cleanup(func() {

@@ -35,7 +35,7 @@ type devMessage struct {
 }
 
 // openTab opens an empty tab, which is closed when the test ends.
-func (b *browser) openTab(t *testing.T) *devTab {
+func (b *browser) openTab(t testing.TB) *devTab {
 	t.Helper()
 	made := b.newTab(t, "about:blank")
 	ctx, cancel := context.WithTimeout(t.Context(), readyWithin)
@@ -55,7 +55,7 @@ func (b *browser) openTab(t *testing.T) *devTab {
 }
 
 // openPage opens a URL in a tab of its own.
-func (b *browser) openPage(t *testing.T, address string) *devTab {
+func (b *browser) openPage(t testing.TB, address string) *devTab {
 	t.Helper()
 	d := b.openTab(t)
 	if err := d.call("Page.navigate", map[string]any{"url": address}, nil); err != nil {
