@@ -30,6 +30,7 @@ import (
 //
 // Others are steps of their own: <!-- browser: URL --> opens a page, <!-- shows: TEXT --> waits for text in it, or in
 // what the page's commands print, <!-- when: CMD --> until CMD succeeds, and <!-- own nodes --> at the beginning means that the page starts its nodes itself.
+// <!-- npm packages --> installs the client's development dependencies, such as React.
 // A block of text or JSON directly after commands is what they print; … stands for anything.
 func TestTheGuidesCodeWorks(t *testing.T) {
 	t.Parallel()
@@ -176,6 +177,8 @@ func (p *guidePage) run() {
 			notes = map[string]string{}
 		case "own nodes":
 			p.offset = freeOffset(p.t)
+		case "npm packages":
+			installPackages(p.t, p.dir)
 		case "browser":
 			p.tab = p.browser.openPage(p.t, p.local(part(2)))
 		case "shows":

@@ -44,6 +44,20 @@ func npmProject(t *testing.T) string {
 	return project
 }
 
+// installPackages gives dir a copy of the client, beside links to its development dependencies.
+func installPackages(t *testing.T, dir string) {
+	t.Helper()
+	modules := filepath.Join(dir, "node_modules")
+	if err := os.CopyFS(filepath.Join(modules, "@pushd", "client"), os.DirFS(clientDir)); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{".bin", "ai", "esbuild", "react", "react-dom"} {
+		if err := os.Symlink(filepath.Join(npmPackages(t), "node_modules", name), filepath.Join(modules, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // unpack extracts a package, whose files stand below package/.
 func unpack(t *testing.T, path, into string) {
 	t.Helper()
