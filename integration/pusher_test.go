@@ -32,6 +32,7 @@ func TestPusherProtocolAcrossNodes(t *testing.T) {
 		{pusher.App{ID: "ended-ephemeral", Ephemeral: true}, pusherEndedChannel},
 		{pusher.App{ID: "command"}, pusherWebhookCommand},
 		{pusher.App{ID: "counts", SubscriptionCount: true}, pusherCounts},
+		{pusher.App{ID: "encrypted", SubscriptionCount: true}, pusherEncryptedCounts},
 		{pusher.App{ID: "triggers"}, pusherTriggers},
 		{pusher.App{ID: "slow"}, pusherSlowSender},
 		{pusher.App{ID: "presence"}, pusherPresence},

@@ -125,6 +125,7 @@ func (a *Publishing) storeBatch(r *http.Request, b *batchRequest, items []json.R
 			err = skipped[p.Event.Topic]
 		} else if topic := b.topicOf(item); skipped[topic] == nil {
 			skipped[topic] = protocol.CodeOf(err).Errorf("not attempted, because event %d of this request failed for the same topic: %s", i+1, ErrorOf(err).Detail)
+			a.reject(r, topic, err)
 		}
 		if results[i].Err = err; err == nil {
 			list, at = append(list, p), append(at, i)
@@ -137,11 +138,23 @@ func (a *Publishing) storeBatch(r *http.Request, b *batchRequest, items []json.R
 		}
 		stored := a.countStored(a.Broker.PublishBatch(ctx, list))
 		span.endBatch(stored)
+		failed := map[string]bool{}
 		for i, result := range stored {
 			results[at[i]] = result
+			if topic := list[i].Event.Topic; result.Err != nil && !failed[topic] {
+				failed[topic] = true
+				a.reject(r, topic, result.Err)
+			}
 		}
 	}
 	return results
+}
+
+// reject records the first failure of a topic in a batch, which causes the later ones.
+func (a *Publishing) reject(r *http.Request, topic string, err error) {
+	if a.Rejected != nil {
+		a.Rejected(r, topic, err)
+	}
 }
 
 func (a *Publishing) countStored(results []broker.Result) []broker.Result {

@@ -15,6 +15,9 @@ type lookup struct {
 }
 
 func parseAttributes(info string) (a attributes, err error) {
+	if len(info) > maxAttributesBytes {
+		return a, protocol.BadRequest.Errorf("info has %d bytes, at most %d are allowed", len(info), maxAttributesBytes)
+	}
 	for _, name := range input.List(info) {
 		switch name {
 		case "occupied":

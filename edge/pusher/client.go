@@ -32,6 +32,7 @@ type client struct {
 	second        uint32   // of the loop's uptime
 	spent         uint16   // of the rate limit, in that second
 	recovers      bool     // it uses the recovery add-on
+	java          bool     // it is the Java SDK
 	closed        bool
 }
 
@@ -44,7 +45,8 @@ func newClient(a *app, settings *App) *client {
 
 func (c *client) socketID() string          { return formatSocketID(c.ids[0]) }
 func (c *client) Identities() []uint64      { return c.ids }
-func (c *client) Encoder() encoding.Encoder { return encoder{c.recovers} }
+func (c *client) Encoder() encoding.Encoder { return c.encoder() }
+func (c *client) encoder() encoder          { return encoder{cursors: c.recovers, decryptsAll: c.java} }
 func (c *client) Active() bool              { return !c.closed }
 
 func (c *client) ClientName() string {
@@ -80,6 +82,9 @@ func (c *client) Command(_ *socket.Socket, _ bool, data []byte) (rest []byte, do
 	m, err := parseMessage(data)
 	switch {
 	case err != nil:
+		if m != nil && m.Event == "pusher:subscribe" {
+			c.list(protocol.OperationSubscribe, m.arguments.Channel, err)
+		}
 		c.reject(codeMalformed, err)
 	case m.Event == "pusher:ping":
 		c.socket.Send(frame{event: "pusher:pong", data: "{}"}.append(nil))
@@ -93,7 +98,9 @@ func (c *client) Command(_ *socket.Socket, _ bool, data []byte) (rest []byte, do
 	case strings.HasPrefix(m.Event, "client-"):
 		return nil, c.relay(m)
 	default:
-		c.reject(codeEventRejected, protocol.BadEventType.Errorf("unknown event %s; the name of a client event starts with client-", protocol.Quote(m.Event)))
+		err := protocol.BadEventType.Errorf("unknown event %s; the name of a client event starts with client-", protocol.Quote(m.Event))
+		c.list(protocol.OperationPublish, m.Channel, err)
+		c.reject(codeEventRejected, err)
 	}
 	return nil, true
 }
@@ -126,7 +133,7 @@ func (c *client) open(s *socket.Socket) {
 	}
 	if code != 0 {
 		c.app.errors.Add(1)
-		c.close(code, reason)
+		refusal{code, reason}.refuse(s)
 		return
 	}
 	data := fmt.Sprintf(`{"socket_id":%q,"activity_timeout":%.0f}`, c.socketID(), activityTimeout.Seconds())
@@ -152,6 +159,15 @@ func (c *client) close(code wire.CloseCode, reason string) { refusal{code, reaso
 func (c *client) reject(code wire.CloseCode, err error) {
 	c.app.errors.Add(1)
 	c.socket.Send(appendError(nil, code, api.ErrorOf(err).Detail))
+}
+
+// list adds a refused command to the node's rejections. The socket does that for the errors in notices.
+func (c *client) list(op protocol.Operation, channel string, err error) {
+	topic, invalid := topicOf(c.app.id, channel)
+	if invalid != nil {
+		topic = channel
+	}
+	c.socket.Session().Reject(op, topic, err)
 }
 
 // isTemporary reports whether a new connection may succeed. TooManyReaders is the limit of

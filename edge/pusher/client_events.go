@@ -14,6 +14,7 @@ import (
 func (c *client) relay(m *message) (done bool) {
 	e, err := c.clientEvent(m)
 	if err != nil {
+		c.list(protocol.OperationPublish, m.Channel, err)
 		c.reject(codeEventRejected, err)
 		return true
 	}
@@ -34,6 +35,8 @@ func (c *client) clientEvent(m *message) (e protocol.Event, err error) {
 		return e, protocol.Forbidden.Errorf("client events are disabled for this app")
 	case !isSigned(m.Channel):
 		return e, protocol.Forbidden.Errorf("client events need a private or presence channel, not %s", protocol.Quote(m.Channel))
+	case isEncrypted(m.Channel):
+		return e, protocol.Forbidden.Errorf("client events are not supported on the encrypted channel %s; trigger the event from your backend", protocol.Quote(m.Channel))
 	case i < 0:
 		return e, protocol.Forbidden.Errorf("subscribe to channel %s before sending client events to it", protocol.Quote(m.Channel))
 	case !c.withinRate():

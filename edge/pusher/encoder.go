@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/gobwas/ws"
@@ -42,7 +43,13 @@ func quote(s string) string { return string(wire.AppendString(nil, s)) }
 // encoder is shared by all apps, because a topic determines its channel.
 type encoder struct {
 	cursors bool // for the recovery add-on
+	// decryptsAll is true of the Java SDK. On an encrypted channel it decrypts all data except {},
+	// also that of the protocol's own messages, and throws if it cannot.
+	decryptsAll bool
 }
+
+// mayNotify reports whether the client can take a message of the node that has data on a channel.
+func (c encoder) mayNotify(channel string) bool { return !c.decryptsAll || !isEncrypted(channel) }
 
 func (encoder) Name() string { return "websocket_pusher" }
 
@@ -76,7 +83,10 @@ func (c encoder) AppendSkipped(dst []byte, item *broker.Item) []byte {
 // appendAt appends a frame, preceded by the cursor that applies once the frame has arrived.
 // The cursor needs its own frame, because pusher-js drops unknown fields.
 func (c encoder) appendAt(dst []byte, cursor string, f frame) []byte {
-	if c.cursors && cursor != "" {
+	if !c.mayNotify(f.channel) && (f.event == "pusher:gap" || f.event == protocol.EndType && !strings.Contains(f.data, `"ciphertext"`)) {
+		f.data = "{}"
+	}
+	if c.cursors && cursor != "" && c.mayNotify(f.channel) {
 		dst = frame{event: "pusher_internal:next", channel: f.channel, data: `{"cursor":"` + cursor + `"}`}.append(dst)
 	}
 	return f.append(dst)
@@ -92,7 +102,11 @@ func cursorOf(item *broker.Item) string {
 
 // eventFrame also handles native events, which may have no type.
 func eventFrame(e *protocol.Event) frame {
-	return frame{cmp.Or(e.Type, "message"), channelOf(e.Topic), dataOf(e), headerOf(e, headerUser)}
+	f := frame{event: cmp.Or(e.Type, "message"), channel: channelOf(e.Topic), data: dataOf(e)}
+	if e.Offset == 0 { // client events are ephemeral; older nodes stored the header of any publisher
+		f.user = headerOf(e, headerUser)
+	}
+	return f
 }
 
 func dataOf(e *protocol.Event) string {

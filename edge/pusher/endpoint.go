@@ -62,7 +62,9 @@ func (e endpoint) Open(r *http.Request, _ string) (socket.Protocol, *query.Query
 	if _, joined := e.service.options.Broker.CursorSalt(); !joined {
 		return nil, nil, protocol.NoLeader.Errorf("this node has not joined its cluster yet; reconnect")
 	}
-	return newClient(a, settings), nil, nil
+	c := newClient(a, settings)
+	c.java = r.URL.Query().Get("client") == "java-client"
+	return c, nil, nil
 }
 
 func checkHandshake(r *http.Request, settings *App) refusal {
@@ -90,8 +92,25 @@ func (refusal) Command(*socket.Socket, bool, []byte) ([]byte, bool) { return nil
 
 func (r refusal) Notify(s *socket.Socket, n socket.Notice) {
 	if n.Kind == socket.Opened {
-		r.close(s)
+		r.refuse(s)
 	}
+}
+
+// refuse closes a new connection, and adds it to the node's rejections.
+func (r refusal) refuse(s *socket.Socket) {
+	cause := protocol.BadRequest
+	switch r.code {
+	case codeUnknownApp:
+		cause = protocol.BadToken
+	case codeDisabled:
+		cause = protocol.Forbidden
+	case codeUnauthorized:
+		cause = protocol.OriginNotAllowed
+	case codeOverCapacity:
+		cause = protocol.TooManyConnections
+	}
+	s.Session().Reject(protocol.OperationConnect, "", cause.Errorf("%s", r.reason))
+	r.close(s)
 }
 
 // close sends the code as a message too, which is where protocol 5 expects it.

@@ -9,6 +9,7 @@ import (
 const (
 	maxChannelBytes    = 200
 	maxSocketIDBytes   = 64
+	maxAttributesBytes = 1 << 10 // of info, which names the attributes to return
 	maxTriggerChannels = 100
 	maxBatchEvents     = 1000
 	maxBodyBytes       = 16 << 20
@@ -16,11 +17,12 @@ const (
 	maxMembers         = 1000     // of a presence channel
 	maxInfoBytes       = protocol.MaxLargeInfoBytes
 	maxWatchlist       = 100
-	maxEventsPerSecond = 100     // client events of one connection
-	maxEarlierSockets  = 32      // IDs that a recovering connection may have had
-	maxBacklogBytes    = 8 << 20 // beyond it, a count or watchlist event closes the connection
-	maxPromptCount     = 100     // larger subscription counts are sent once per countInterval
-	entriesPerLock     = 1024    // a scan of a registry then lets the event loops in
+	maxEventsPerSecond = 100      // client events of one connection
+	maxEarlierSockets  = 32       // IDs that a recovering connection may have had
+	maxRecoveryBytes   = 16 << 10 // of what the add-on adds to a subscribe
+	maxBacklogBytes    = 8 << 20  // beyond it, a count or watchlist event closes the connection
+	maxPromptCount     = 100      // larger subscription counts are sent once per countInterval
+	entriesPerLock     = 1024     // a scan of a registry then lets the event loops in
 
 	maxRollCalls       = 16 // joins per node that ask other nodes for their members at the same time
 	maxRollCallMembers = 100

@@ -3,6 +3,7 @@ package pusher
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -29,6 +30,33 @@ type arguments struct {
 type recovery struct {
 	After   string   `json:"after"`
 	Sockets []string `json:"sockets"` // IDs of earlier connections, oldest first
+}
+
+func (r *recovery) UnmarshalJSON(raw []byte) error {
+	type plain recovery
+	if len(raw) > maxRecoveryBytes {
+		return fmt.Errorf(`"pushd" has %d bytes, at most %d are allowed`, len(raw), maxRecoveryBytes)
+	}
+	return json.Unmarshal(raw, (*plain)(r))
+}
+
+// element is an item of a list with a limit. Such a list is decoded into an array with one element
+// more than the limit, because encoding/json then skips the rest without building it.
+type element[T any] struct{ value *T }
+
+func (e *element[T]) UnmarshalJSON(raw []byte) error {
+	e.value = new(T)
+	return json.Unmarshal(raw, e.value)
+}
+
+// valuesOf returns the items that the list had.
+func valuesOf[T any](list []element[T]) (values []T) {
+	for _, e := range list {
+		if e.value != nil {
+			values = append(values, *e.value)
+		}
+	}
+	return values
 }
 
 // text is the content of a JSON string, or any other JSON value as it was written. It is nil

@@ -5,11 +5,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/protocol"
 )
 
 const (
-	topicPrefix  = "pusher."
+	topicPrefix  = api.PusherTopicPrefix
 	recordPrefix = "$pusher."
 	userPrefix   = "#server-to-user-"
 
@@ -20,13 +21,15 @@ const (
 	// maxTopicBytes leaves room for the longest name that recordOf derives from a topic.
 	maxTopicBytes = protocol.MaxTopicBytes - len("$"+channelRecords+".")
 
-	headerEvent  = "pusher-event"  // the name of a recorded client event
-	headerSocket = "pusher-socket" // the connection that must not receive the event
-	headerUser   = "pusher-user"   // the member that sent a client event
+	headerEvent  = "pusher-event"       // the name of a recorded client event
+	headerSocket = "pusher-socket"      // the connection that must not receive the event
+	headerUser   = api.PusherUserHeader // the member that sent a client event
 )
 
 func isPresence(channel string) bool { return strings.HasPrefix(channel, "presence-") }
 func isUser(channel string) bool     { return strings.HasPrefix(channel, userPrefix) }
+
+func isEncrypted(channel string) bool { return strings.HasPrefix(channel, "private-encrypted-") }
 
 func isSigned(channel string) bool {
 	return isPresence(channel) || strings.HasPrefix(channel, "private-")

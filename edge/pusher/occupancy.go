@@ -206,7 +206,7 @@ func (o *occupancy) sendCount(ctx context.Context, a *app, topic string, joined 
 	out := frame{event: "pusher_internal:subscription_count", channel: channel, data: `{"subscription_count":` + strconv.Itoa(total) + `}`}.append(nil)
 	for _, c := range a.registry.counted(topic) {
 		c.post(func() {
-			if c.find(channel) >= 0 {
+			if c.find(channel) >= 0 && c.encoder().mayNotify(channel) {
 				c.push(out)
 			}
 		})

@@ -28,9 +28,14 @@ func (s *Service) Routes(p *api.Publishing) []api.Route {
 	signed := func(method, path string, serve func(*request) (object, error)) api.Route {
 		return api.Route{Path: path, Public: true, AnyOrigin: true, Methods: api.On(method, s.handler(p, serve))}
 	}
+	publish := func(path string, serve func(*request) (object, error)) api.Route {
+		route := signed(http.MethodPost, path, serve)
+		route.Operation = protocol.OperationPublish
+		return route
+	}
 	return []api.Route{
-		signed(http.MethodPost, "/apps/{app}/events", (*request).trigger),
-		signed(http.MethodPost, "/apps/{app}/batch_events", (*request).triggerBatch),
+		publish("/apps/{app}/events", (*request).trigger),
+		publish("/apps/{app}/batch_events", (*request).triggerBatch),
 		signed(http.MethodGet, "/apps/{app}/channels", (*request).channels),
 		signed(http.MethodGet, "/apps/{app}/channels/{channel}", (*request).channel),
 		signed(http.MethodGet, "/apps/{app}/channels/{channel}/users", (*request).users),
@@ -45,7 +50,7 @@ func (s *Service) handler(p *api.Publishing, serve func(*request) (object, error
 	return func(w http.ResponseWriter, r *http.Request) error {
 		a := s.app(r.PathValue("app"))
 		if a == nil {
-			return protocol.BadToken.Errorf("no app has the ID %s; configure it on every node with --pusher-app", protocol.Quote(r.PathValue("app")))
+			return errUnknownApp(r.PathValue("app"))
 		}
 		var response object
 		signed := &request{Request: r, app: a, publishing: p}
@@ -60,15 +65,29 @@ func (s *Service) handler(p *api.Publishing, serve func(*request) (object, error
 	}
 }
 
+func errUnknownApp(id string) error {
+	return protocol.BadToken.Errorf("no app has the ID %s; configure it on every node with --pusher-app", protocol.Quote(id))
+}
+
+// authorize checks the signature against the app's present settings.
+func (r *request) authorize() (err error) {
+	settings := r.app.current()
+	if settings == nil {
+		return errUnknownApp(r.app.id)
+	}
+	if r.parameters, err = settings.checkRequest(r.Method, r.URL, time.Now()); err == nil && settings.Disabled {
+		err = protocol.Forbidden.Errorf("app %s is disabled", settings.ID)
+	}
+	return err
+}
+
 // verify checks the signature and reads the body.
 func (r *request) verify(w http.ResponseWriter) (err error) {
-	settings := r.app.settings.Load()
-	switch r.parameters, err = settings.checkRequest(r.Method, r.URL, time.Now()); {
-	case err != nil:
+	settings := r.app.current()
+	if err := r.authorize(); err != nil {
 		return err
-	case settings.Disabled:
-		return protocol.Forbidden.Errorf("app %s is disabled", settings.ID)
-	case r.ContentLength > maxBodyBytes:
+	}
+	if r.ContentLength > maxBodyBytes {
 		return api.TooLarge(maxBodyBytes)
 	}
 	control := http.NewResponseController(w)
@@ -80,6 +99,11 @@ func (r *request) verify(w http.ResponseWriter) (err error) {
 		return protocol.BadRequest.Errorf("the request body is incomplete: %v", err)
 	}
 	_ = control.SetReadDeadline(time.Time{})
+	if r.app.current() != settings { // the apps were reloaded while the body arrived
+		if err := r.authorize(); err != nil {
+			return err
+		}
+	}
 	return r.parameters.checkBody(r.body)
 }
 

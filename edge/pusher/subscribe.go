@@ -40,6 +40,7 @@ func (c *client) find(channel string) int {
 func (c *client) subscribe(a *arguments) {
 	j, err := c.authorize(a)
 	if err != nil {
+		c.list(protocol.OperationSubscribe, a.Channel, err)
 		c.refuse(a.Channel, err)
 		return
 	}
@@ -91,6 +92,7 @@ func (j *joining) prepare(ctx context.Context, s *Service) (err error) {
 func (c *client) join(j *joining, err error) {
 	switch {
 	case err != nil:
+		c.list(protocol.OperationSubscribe, j.channel, err)
 		c.refuse(j.channel, err)
 	case j.repeated:
 		c.confirm(j, "")
@@ -133,7 +135,7 @@ func (c *client) confirm(j *joining, cursor string) {
 	if j.cached != nil {
 		out, last = last.append(out), eventFrame(j.cached)
 	}
-	out = encoder{c.recovers}.appendAt(out, cursor, last)
+	out = c.encoder().appendAt(out, cursor, last)
 	if j.readsCache && j.cached == nil {
 		out = frame{event: "pusher:cache_miss", channel: j.channel, data: "{}"}.append(out)
 		if c.withinRate() { // anybody can cause misses on a public channel
@@ -161,6 +163,9 @@ func (c *client) refuse(channel string, err error) {
 		kind = "InvalidRequest"
 	}
 	c.reject(codeUnauthorized, e)
+	if !c.encoder().mayNotify(channel) {
+		return
+	}
 	data := fmt.Sprintf(`{"type":%q,"error":%s,"status":%d}`, kind, quote(e.Detail), status)
 	c.socket.Send(frame{event: "pusher:subscription_error", channel: channel, data: data}.append(nil))
 }

@@ -10,12 +10,12 @@ import (
 
 // trigger is the body of POST /events, or an element of a batch.
 type trigger struct {
-	Name     string   `json:"name"`
-	Data     text     `json:"data"`
-	Channel  string   `json:"channel"`
-	Channels []string `json:"channels"`
-	SocketID string   `json:"socket_id"`
-	Info     string   `json:"info"`
+	Name     string                                   `json:"name"`
+	Data     text                                     `json:"data"`
+	Channel  string                                   `json:"channel"`
+	Channels *[maxTriggerChannels + 1]element[string] `json:"channels"`
+	SocketID string                                   `json:"socket_id"`
+	Info     string                                   `json:"info"`
 }
 
 // batch has validated events, and for each the attributes to return.
@@ -43,19 +43,21 @@ func (r *request) trigger() (object, error) {
 
 func (r *request) triggerBatch() (object, error) {
 	var body struct {
-		Batch []trigger `json:"batch"`
+		Batch *[maxBatchEvents + 1]element[trigger] `json:"batch"`
 	}
 	switch err := decode(r.body, &body, "the body", `{"batch":[{"name":"…","data":"…","channel":"…"}]}`); {
 	case err != nil:
 		return nil, err
 	case body.Batch == nil:
 		return nil, protocol.BadRequest.Errorf(`"batch" is required: a list of events`)
-	case len(body.Batch) > maxBatchEvents:
-		return nil, protocol.BadRequest.Errorf("the batch has %d events, at most %d are allowed", len(body.Batch), maxBatchEvents)
+	}
+	triggers := valuesOf(body.Batch[:])
+	if len(triggers) > maxBatchEvents {
+		return nil, protocol.BadRequest.Errorf("the batch has at least %d events, at most %d are allowed", len(triggers), maxBatchEvents)
 	}
 	var b batch
-	for i := range body.Batch {
-		err := r.admit(&b, &body.Batch[i])
+	for i := range triggers {
+		err := r.admit(&b, &triggers[i])
 		if err == nil && len(b.events) != i+1 {
 			err = protocol.BadRequest.Errorf("an event in a batch must have exactly one channel")
 		}
@@ -71,7 +73,17 @@ func (r *request) triggerBatch() (object, error) {
 	return object{"batch": infos}, nil
 }
 
-func (t *trigger) check() error {
+func (t *trigger) channels() (names []string) {
+	if t.Channels != nil {
+		names = valuesOf(t.Channels[:])
+	}
+	if t.Channel != "" {
+		names = append(names, t.Channel)
+	}
+	return names
+}
+
+func (t *trigger) check(channels []string) error {
 	switch {
 	case t.Name == "":
 		return protocol.BadEventType.Errorf(`"name" is required: the name of the event`)
@@ -79,10 +91,10 @@ func (t *trigger) check() error {
 		return protocol.BadEventType.Errorf("name %s: the prefixes pusher: and pusher_internal: are reserved", protocol.Quote(t.Name))
 	case t.Data == nil:
 		return protocol.BadRequest.Errorf(`"data" is required: the payload as a string`)
-	case len(t.Channels) == 0:
+	case len(channels) == 0:
 		return protocol.BadTopic.Errorf(`"channel" or "channels" is required`)
-	case len(t.Channels) > maxTriggerChannels:
-		return protocol.TooManyTopics.Errorf("the event has %d channels, at most %d are allowed", len(t.Channels), maxTriggerChannels)
+	case len(channels) > maxTriggerChannels:
+		return protocol.TooManyTopics.Errorf("the event has at least %d channels, at most %d are allowed", len(channels), maxTriggerChannels)
 	case t.SocketID != "":
 		return checkSocketID(t.SocketID)
 	}
@@ -91,10 +103,8 @@ func (t *trigger) check() error {
 
 // admit validates a trigger and adds one event per channel to b.
 func (r *request) admit(b *batch, t *trigger) error {
-	if t.Channel != "" {
-		t.Channels = append(t.Channels, t.Channel)
-	}
-	if err := t.check(); err != nil {
+	channels := t.channels()
+	if err := t.check(channels); err != nil {
 		return err
 	}
 	wanted, err := parseAttributes(t.Info)
@@ -103,8 +113,8 @@ func (r *request) admit(b *batch, t *trigger) error {
 	}
 	b.hasInfo = b.hasInfo || t.Info != ""
 	event := newEvent(t.Name, t.Data, t.SocketID)
-	for i, channel := range t.Channels {
-		if slices.Contains(t.Channels[:i], channel) {
+	for i, channel := range channels {
+		if slices.Contains(channels[:i], channel) {
 			continue
 		}
 		p := protocol.Publish{Event: event}

@@ -23,6 +23,7 @@ type user struct {
 func (c *client) signIn(a *arguments) {
 	u, err := c.authenticate(a)
 	if err != nil {
+		c.list(protocol.OperationConnect, "", err)
 		c.reject(codeUnauthorized, err)
 		return
 	}
@@ -33,6 +34,7 @@ func (c *client) signIn(a *arguments) {
 	}
 	c.await(func(ctx context.Context) error { return u.join(ctx, c.app.service.options.Presence) }, func(err error) {
 		if err != nil {
+			c.list(protocol.OperationConnect, "", err)
 			if u.leave(); isTemporary(err) {
 				c.close(codeOverCapacity, api.ErrorOf(err).Detail)
 			}
@@ -53,14 +55,14 @@ func (c *client) authenticate(a *arguments) (u *user, err error) {
 		return nil, err
 	}
 	var data struct {
-		ID        userID          `json:"id"`
-		Info      json.RawMessage `json:"user_info"`
-		Watchlist []userID        `json:"watchlist"`
+		ID        userID                            `json:"id"`
+		Info      json.RawMessage                   `json:"user_info"`
+		Watchlist [maxWatchlist + 1]element[userID] `json:"watchlist"`
 	}
 	if err := decode(a.UserData, &data, "user_data", `{"id":"…","user_info":{…},"watchlist":["…"]}`); err != nil {
 		return nil, err
 	}
-	u = &user{id: string(data.ID), watchlist: newWatchlist(c, data.Watchlist)}
+	u = &user{id: string(data.ID), watchlist: newWatchlist(c, valuesOf(data.Watchlist[:]))}
 	switch {
 	case u.id == "":
 		return nil, protocol.BadMember.Errorf(`user_data requires an "id" that is a non-empty string`)

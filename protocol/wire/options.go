@@ -127,24 +127,15 @@ func (t optionTable) rename(params url.Values) (url.Values, error) {
 		if err != nil {
 			return nil, err
 		}
-		addOption(options, name, param, params[param])
+		options[name] = append(options[name], params[param]...)
 	}
 	return options, nil
 }
 
-// compareNames sorts by bytes, except that a[9] comes before a[10].
+// compareNames puts the canonical spelling of an option first, which is its greatest, so that it
+// takes precedence. Items of a list keep their order: a[9] comes before a[10].
 func compareNames(a, b string) int {
-	return cmp.Or(strings.Compare(cutIndex(a), cutIndex(b)), len(a)-len(b), strings.Compare(a, b))
-}
-
-// addOption adds the values of one spelling, in the order of compareNames. Items of a list keep
-// that order. Otherwise a later spelling takes precedence, and the canonical one is the last.
-func addOption(options url.Values, name, spelling string, values []string) {
-	if strings.HasSuffix(spelling, "]") {
-		options[name] = append(options[name], values...)
-	} else {
-		options[name] = slices.Concat(values, options[name])
-	}
+	return cmp.Or(strings.Compare(cutIndex(b), cutIndex(a)), len(a)-len(b), strings.Compare(a, b))
 }
 
 // find returns the option that a parameter begins with, and the rest of its name from the

@@ -25,13 +25,14 @@ const (
 
 // decode reads the fields of a JSON object as the options that a URL with the same names would
 // have. A field that is null is absent; a header that is null has no values. It also returns the
-// unrelated fields.
+// unrelated fields. With an error it returns what it could read, so that the topic is known.
 func (t optionTable) decode(text []byte) (options url.Values, unrelated []string, err error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(text, &fields); err != nil || !utf8.Valid(text) {
 		return nil, nil, cmp.Or(CheckJSON(text), err)
 	}
 	options = url.Values{}
+	var first error
 	for _, field := range slices.SortedFunc(maps.Keys(fields), compareNames) {
 		switch o, rest := t.find(field); {
 		case o.name == "":
@@ -41,11 +42,9 @@ func (t optionTable) decode(text []byte) (options url.Values, unrelated []string
 		case o.takes == anyJSON || o.name == HeaderOption || string(fields[field]) != "null":
 			err = t.decodeField(options, o, field, fields[field])
 		}
-		if err != nil {
-			return nil, nil, err
-		}
+		first = cmp.Or(first, err)
 	}
-	return options, unrelated, nil
+	return options, unrelated, first
 }
 
 func (t optionTable) decodeField(options url.Values, o option, field string, value json.RawMessage) error {
@@ -59,7 +58,7 @@ func (t optionTable) decodeField(options url.Values, o option, field string, val
 			e.Field = protocol.Quote(field)
 		}
 	}
-	addOption(options, name, field, values)
+	options[name] = append(options[name], values...)
 	return err
 }
 
@@ -76,7 +75,7 @@ func decodeHeaders(options url.Values, field string, value json.RawMessage) erro
 		if err != nil {
 			return fmt.Errorf("%s entry %s must be a string, but %s", field, protocol.Quote(name), DescribeJSONError(err))
 		}
-		addOption(options, HeaderOption+name, field, values)
+		options[HeaderOption+name] = append(options[HeaderOption+name], values...)
 	}
 	return nil
 }

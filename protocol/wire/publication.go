@@ -81,10 +81,11 @@ var serverFields = []string{"offset", "epoch", "time", "cursor", "sender", "end"
 // is then likely to hold the payload.
 func (p *PublishCommand) UnmarshalJSON(text []byte) error {
 	o, unknown, err := publishOptions.decode(text)
-	if err = cmp.Or(err, singleValues(o)); err != nil {
+	err = cmp.Or(err, singleValues(o))
+	*p = PublishCommand{Topic: o.Get("topic"), EventID: o.Get("id"), Type: o.Get("type"), ContentType: o.Get("content_type"), Ack: o.Get("ack"), Data: rawOption(o, "data")}
+	if err != nil {
 		return err
 	}
-	*p = PublishCommand{Topic: o.Get("topic"), EventID: o.Get("id"), Type: o.Get("type"), ContentType: o.Get("content_type"), Ack: o.Get("ack"), Data: rawOption(o, "data")}
 	if value := rawOption(o, "data_base64"); value != nil {
 		if err := json.Unmarshal(value, &p.DataBase64); err != nil {
 			return fmt.Errorf("data_base64 must be a string in padded standard base64: %s", DescribeJSONError(err))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
@@ -109,5 +110,18 @@ type backward struct {
 func (backward) Settled() bool { return false }
 
 func (r backward) Poll(ctx context.Context, limit int) (broker.Batch, error) {
-	return subscriptionOf(r.Reader).Before(ctx, r.before, limit)
+	b, err := subscriptionOf(r.Reader).Before(ctx, r.before, limit)
+	if at := r.before.Offset; err == nil && b.Older.Next.Offset < at/2 && isRecentTime(at, time.Now()) {
+		return broker.Batch{}, protocol.BadRequest.Errorf("before=%d looks like a Unix time, but must be an event's offset or latest; to page, pass the before of the previous response, and to read from a time, use after=@TIME", at)
+	}
+	return b, err
+}
+
+// isRecentTime reports whether n is a Unix time, in any unit from seconds to nanoseconds, between ten
+// years ago and next year. The largest integers, which clients send for "the end", are not.
+func isRecentTime(n uint64, now time.Time) bool {
+	for n > 1e10 {
+		n /= 1000
+	}
+	return n > uint64(now.AddDate(-10, 0, 0).Unix()) && n < uint64(now.AddDate(1, 0, 0).Unix())
 }

@@ -27,18 +27,19 @@ func (p peer) line(line []byte) (done bool) {
 	c, err := parseCommand(line)
 	switch {
 	case err != nil && c.ID == nil:
+		p.record(&c, err)
 		p.socket.Close(wire.CloseBadRequest, api.ErrorOf(err).Detail)
 		return true
 	case err != nil:
 	case c.Publish != nil:
-		return p.publish(c.ID, c.Publish)
+		return p.publish(&c)
 	case c.Ping != nil:
 		p.reply(c.ID, "pong", []byte("{}"))
 		p.socket.SendPositions() // the node does not ping a client that pings
 	case c.Presence != nil:
-		err = p.presence(c.ID, c.Presence)
+		err = p.presence(&c)
 	case c.Refresh != nil:
-		err = p.refresh(c.ID, c.Refresh)
+		err = p.refresh(&c)
 	case p.socket.Publishing(): // the results of the remaining commands depend on earlier publishes
 		return false
 	case c.Subscribe != nil:
@@ -46,21 +47,21 @@ func (p peer) line(line []byte) (done bool) {
 	case c.Unsubscribe != nil:
 		err = p.unsubscribe(c.ID, c.Unsubscribe)
 	case c.History != nil:
-		err = p.history(c.ID, c.History)
+		err = p.history(&c)
 	}
 	if err != nil {
-		p.refuse(c.ID, err)
+		p.reject(&c, err)
 	}
 	return true
 }
 
-func (p peer) publish(id *uint64, c *wire.PublishCommand) (done bool) {
-	publish, err := c.Publish(protocol.AckQuorum)
+func (p peer) publish(c *wire.Command) (done bool) {
+	publish, err := c.Publish.Publish(protocol.AckQuorum)
 	if err != nil {
-		p.refuse(id, err)
+		p.reject(c, err)
 		return true
 	}
-	return p.socket.Publish(id, publish)
+	return p.socket.Publish(c.ID, publish)
 }
 
 func (p peer) subscribe(id *uint64, c *wire.SubscribeCommand) error {
@@ -91,7 +92,8 @@ func (p peer) unsubscribe(id *uint64, c *wire.UnsubscribeCommand) (err error) {
 	return nil
 }
 
-func (p peer) history(id *uint64, c *wire.HistoryCommand) error {
+func (p peer) history(command *wire.Command) error {
+	c := command.History
 	q, err := query.ParseCommand(c.Options, false)
 	if err != nil {
 		return err
@@ -101,26 +103,28 @@ func (p peer) history(id *uint64, c *wire.HistoryCommand) error {
 	if err != nil {
 		return err
 	}
-	replyLater(p, id, "history", encoding.AppendHistory, func(done func(broker.Batch, error)) { p.socket.Session().History(permit, done) })
+	replyLater(p, command, "history", encoding.AppendHistory, func(done func(broker.Batch, error)) { p.socket.Session().History(permit, done) })
 	return nil
 }
 
-func (p peer) presence(id *uint64, c *wire.PresenceCommand) error {
+func (p peer) presence(command *wire.Command) error {
+	c := command.Presence
 	limit, err := api.CommandLimit(c.Limit, protocol.MaxPageMembers)
 	if err != nil {
 		return err
 	}
-	replyLater(p, id, "presence", wire.AppendPresence, func(done func(protocol.PresenceList, error)) {
+	replyLater(p, command, "presence", wire.AppendPresence, func(done func(protocol.PresenceList, error)) {
 		p.socket.Session().Members(session.MembersQuery{Topic: c.Topic, After: c.After, Limit: limit, Info: c.Info, Status: c.Status}, done)
 	})
 	return nil
 }
 
-func (p peer) refresh(id *uint64, c *wire.RefreshCommand) error {
+func (p peer) refresh(command *wire.Command) error {
+	c := command.Refresh
 	if c.Token == "" {
 		return protocol.BadRequest.Errorf(`there is no token; send {"refresh":{"token":"…"}}`)
 	}
 	encode := func(dst []byte, left *wire.TokenTime) []byte { return wire.AppendTokenTime(dst, *left) }
-	replyLater(p, id, "refreshed", encode, func(done func(wire.TokenTime, error)) { p.socket.Session().Refresh(c.Token, done) })
+	replyLater(p, command, "refreshed", encode, func(done func(wire.TokenTime, error)) { p.socket.Session().Refresh(c.Token, done) })
 	return nil
 }

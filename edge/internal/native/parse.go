@@ -12,12 +12,12 @@ import (
 // maxCommandBytes limits a command, without an event's data.
 const maxCommandBytes = 64 << 10
 
-// parseCommand reads one line. If that fails, the command has at least its id, as far
-// as that is readable.
+// parseCommand reads one line. If that fails, the command has at least its id and its kind,
+// as far as they are readable.
 func parseCommand(line []byte) (c wire.Command, err error) {
 	if len(line) > maxCommandBytes {
-		if id, err := checkLong(line); err != nil {
-			return wire.Command{ID: id}, err
+		if c, err := checkLong(line); err != nil {
+			return c, err
 		}
 	}
 	if err := json.Unmarshal(line, &c); err != nil {
@@ -27,10 +27,11 @@ func parseCommand(line []byte) (c wire.Command, err error) {
 		if json.Unmarshal(line, &only) != nil { // without a readable id
 			only.ID = nil
 		}
+		c.ID = only.ID
 		if refusal, ok := errors.AsType[*protocol.Error](err); ok {
-			return wire.Command{ID: only.ID}, refusal
+			return c, refusal
 		}
-		return wire.Command{ID: only.ID}, protocol.BadJSON.Errorf("the command is malformed: %s", wire.DescribeJSONError(cmp.Or(wire.CheckJSON(line), err)))
+		return c, protocol.BadJSON.Errorf("the command is malformed: %s", wire.DescribeJSONError(cmp.Or(wire.CheckJSON(line), err)))
 	}
 	count := 0
 	for _, set := range []bool{
@@ -49,19 +50,26 @@ func parseCommand(line []byte) (c wire.Command, err error) {
 
 // checkLong refuses a long line, unless it is long because of an event's data.
 // Decoding 100,000 topics or headers would block the loop for half a second.
-func checkLong(line []byte) (id *uint64, err error) {
+func checkLong(line []byte) (refused wire.Command, err error) {
 	var c struct {
-		ID      *uint64
-		Publish struct {
+		ID        *uint64
+		Subscribe *struct{}
+		Publish   *struct {
 			Data       json.RawMessage
 			DataBase64 json.RawMessage `json:"data_base64"`
 		}
 	}
 	if _, malformed := errors.AsType[*json.SyntaxError](json.Unmarshal(line, &c)); malformed {
-		return nil, nil // parseCommand says why
+		return refused, nil // parseCommand says why
 	}
-	if n := len(line) - len(c.Publish.Data) - len(c.Publish.DataBase64); n > maxCommandBytes {
-		return c.ID, protocol.PayloadTooLarge.Errorf("the command has %d bytes without the event's data, at most %d are allowed", n, maxCommandBytes)
+	n := len(line)
+	if refused.ID = c.ID; c.Publish != nil {
+		refused.Publish, n = &wire.PublishCommand{}, n-len(c.Publish.Data)-len(c.Publish.DataBase64)
+	} else if c.Subscribe != nil {
+		refused.Subscribe = &wire.SubscribeCommand{}
 	}
-	return nil, nil
+	if n > maxCommandBytes {
+		err = protocol.PayloadTooLarge.Errorf("the command has %d bytes without the event's data, at most %d are allowed", n, maxCommandBytes)
+	}
+	return refused, err
 }

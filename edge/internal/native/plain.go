@@ -24,6 +24,7 @@ func (plain) Command(s *socket.Socket, text bool, data []byte) (rest []byte, don
 	topics := s.Session().Only().Read().Selectors
 	if len(topics) != 1 || topics[0].Pattern() {
 		s.Session().Hub().Metrics.Refused(protocol.BadTopic)
+		s.Session().Reject(protocol.OperationPublish, "", protocol.BadTopic.Errorf("a socket without a subprotocol publishes only if its URL names exactly one topic"))
 		return nil, true
 	}
 	e := protocol.Event{Topic: topics[0].String(), ContentType: "application/octet-stream", Data: bytes.Clone(data)}

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 
@@ -31,6 +32,28 @@ func (p peer) refuse(id *uint64, err error) {
 	p.sendError(id, nil, e)
 }
 
+// reject refuses a command for a reason that the socket has not recorded.
+func (p peer) reject(c *wire.Command, err error) {
+	p.record(c, err)
+	p.refuse(c.ID, err)
+}
+
+// record adds a command, which may be partly decoded, to the list of rejections.
+func (p peer) record(c *wire.Command, err error) {
+	switch s := p.socket.Session(); {
+	case c.Publish != nil:
+		s.Reject(protocol.OperationPublish, c.Publish.Topic, err)
+	case c.Subscribe != nil:
+		s.Reject(protocol.OperationSubscribe, cmp.Or(c.Subscribe.Topics...), err)
+	case c.History != nil:
+		s.Reject(protocol.OperationSubscribe, c.History.Topic, err)
+	case c.Presence != nil:
+		s.Reject(protocol.OperationSubscribe, c.Presence.Topic, err)
+	case c.Refresh != nil:
+		s.Reject(protocol.OperationConnect, "", err)
+	}
+}
+
 func (p peer) sendError(id, sub *uint64, e *protocol.Error) {
 	p.send(func(dst []byte) []byte {
 		if dst = wire.AppendErrorReply(dst, id, sub, e); p.client.wantsHello() {
@@ -52,13 +75,13 @@ func (p peer) hello() {
 
 // replyLater starts an operation of the session and replies with its result. Later
 // commands wait for it.
-func replyLater[T any](p peer, id *uint64, name string, encode func([]byte, *T) []byte, start func(done func(T, error))) {
+func replyLater[T any](p peer, c *wire.Command, name string, encode func([]byte, *T) []byte, start func(done func(T, error))) {
 	p.socket.Await(func(finish func()) {
 		start(func(result T, err error) {
 			if err != nil {
-				p.refuse(id, err)
+				p.reject(c, err)
 			} else {
-				p.reply(id, name, encode(nil, &result))
+				p.reply(c.ID, name, encode(nil, &result))
 			}
 			finish()
 		})

@@ -34,7 +34,7 @@ func (m Mode) defaultStart() wire.StartKind {
 // independent of the token. It is immutable, so subscriptions may share one.
 type Grant struct {
 	History bool // the client may start at older events
-	Publish bool // it may publish to the topics while it is subscribed
+	Publish bool // it may publish to the topics while it is subscribed; the protocol, not the client, sets the headers
 }
 
 // Permit is an authorized read.
@@ -123,8 +123,9 @@ func (s *Session) AuthorizePublish(p *protocol.Publish) error {
 	}
 	for sub := range s.all {
 		if g := sub.grantFor(p.Event.Topic); g != nil && g.Publish {
+			headers := p.Event.Headers
 			err = s.hub.Publishing.Admit(nil, p)
-			p.NoHistory = !g.History
+			p.Event.Headers, p.NoHistory = headers, !g.History
 			break
 		}
 	}

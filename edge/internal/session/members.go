@@ -41,6 +41,9 @@ func (s *Session) updateMember(q MembersQuery) error {
 	if err != nil {
 		return err
 	}
+	if err := s.principal.Spend(1); err != nil { // every member receives the change, like an event
+		return err
+	}
 	found := false
 	for sub := range s.all {
 		one := sub.presence().in(q.Topic)
