@@ -84,15 +84,18 @@ for (const [secret, signature] of [
 `)
 }
 
-func TestResumableStreamsFollowTheContractOfResumableStream(t *testing.T) {
-	newSite(t).playScript(jsImport(t, "createResumableStreamContext", "server.js") + `
+// jsStreams has contexts that stand for separate processes, and a source that a test feeds.
+const jsStreams = `
 const logged = [], stops = [], writing = [];
 console.error = (...what) => logged.push(what);
 const context = (options) => createResumableStreamContext({ client: new Client({ url }), onStop: (id) => stops.push(id), waitUntil: (p) => writing.push(p), ...options });
 const all = async (stream) => { const chunks = []; for await (const chunk of await stream) chunks.push(chunk); return chunks; };
 const manual = () => { const source = {}, stream = new ReadableStream({ start: (c) => void (source.out = c), cancel: () => void (source.cancelled = true) }); return Object.assign(source, { make: () => stream }); };
 const writer = context(), reader = context(), replayer = context({ replayEnded: true });
+`
 
+func TestResumableStreamsFollowTheContractOfResumableStream(t *testing.T) {
+	newSite(t).playScript(jsImport(t, "createResumableStreamContext", "server.js") + jsStreams + `
 assert.deepEqual([await reader.resumeExistingStream("a.*"), await reader.hasExistingStream("a.*")], [undefined, null]);
 const a = manual(), own = await writer.createNewResumableStream("a.*", a.make);
 assert.equal((await client.history("streams.a~2E~2A")).events.length, 1);
@@ -113,7 +116,11 @@ await reader.stop("idle");
 await reader.stop("early");
 assert.deepEqual([await watching, await Promise.all(writing) && await writer.createNewResumableStream("early", assert.fail), idle.cancelled, stops], [[], null, true, ["idle", "early"]]);
 assert.deepEqual(logged, []);
+`)
+}
 
+func TestAResumableStreamThatIsIncompleteFailsItsReaders(t *testing.T) {
+	newSite(t).playScript(jsImport(t, "createResumableStreamContext", "server.js") + jsStreams + `
 async function* broken() { yield "kept"; throw new Error("model failed"); }
 const partial = (await writer.createNewResumableStream("broken", () => ReadableStream.from(broken()))).getReader();
 assert.equal((await partial.read()).value, "kept");
@@ -130,7 +137,7 @@ await client.history("streams.endless");
 assert(pulled < 300, "the writer buffered " + pulled);
 refuse();
 await assert.rejects(all(endless), { code: "stream_failed" });
-assert.deepEqual([logged.length, stops.length], [3, 2]);
+assert.deepEqual([logged.length, stops.length], [3, 0]);
 
 await context({ prefix: "few" }).createNewResumableStream("long", () => ReadableStream.from(["a", "b", "c"]));
 await Promise.all(writing);
@@ -138,10 +145,10 @@ await assert.rejects(all(context({ prefix: "few", replayEnded: true }).resumeExi
 
 await writer.createNewResumableStream("silent", manual().make);
 await assert.rejects(all(context({ silenceMs: 20 }).resumeExistingStream("silent")), { code: "stream_stalled" });
-const own2 = new Client({ url }), left = (await context({ client: own2 }).resumeExistingStream("silent")).getReader(), pending = left.read();
-await until(() => own2.state === "open");
+const leaving = new Client({ url }), left = (await context({ client: leaving }).resumeExistingStream("silent")).getReader(), pending = left.read();
+await until(() => leaving.state === "open");
 await left.cancel();
-await until(() => own2.state === "closed");
+await until(() => leaving.state === "closed");
 assert((await pending).done);
 `)
 }

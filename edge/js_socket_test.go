@@ -129,6 +129,7 @@ assert.equal(posts[0].to, posts[1].to);
 await client.publish("page", { i: 2 }, { id: "番号" });
 await client.publish("page", "text", { id: "simple" });
 assert.deepEqual(posts[3].headers, { "Content-Type": "text/plain" }); // needs no preflight
-assert.deepEqual((await client.history("page")).events.map((e) => e.id), ["id0", "id1", "番号", "simple"]);
+await client.publish("page", { i: 4 }, { id: '"a%41,b+"' });
+assert.deepEqual((await client.history("page")).events.map((e) => e.id), ["id0", "id1", "番号", "simple", '"a%41,b+"']);
 `)
 }

@@ -74,6 +74,9 @@ func (a *exampleApp) logged(pattern string) string {
 	return match[1]
 }
 
+// adminToken is the token that the start command prints for the console.
+func (a *exampleApp) adminToken() string { return a.logged(`Console: \S+ \(sign in with: (\S+)\)`) }
+
 // leadFromFirstNode transfers a topic's partition to the first node.
 func (a *exampleApp) leadFromFirstNode(topic string) {
 	token, _ := filepath.Glob(filepath.Join(a.scratch, "*", "status.token")) // the pattern is valid

@@ -155,7 +155,7 @@ func TestExampleAppWebhooks(t *testing.T) {
 	acme.shows("500 simulated outage")
 	acme.until(`texts("#webhooks .row .bad").join() === "failing"`)
 	acme.screenshot("webhooks-failing")
-	acme.want(fmt.Sprintf(`outcome((await direct(%q)).request("/v1/cluster"))`, app.logged(`Console: \S+ \(sign in with: (\S+)\)`)), "allowed")
+	acme.want(fmt.Sprintf(`outcome((await direct(%q)).request("/v1/cluster"))`, app.adminToken()), "allowed")
 	acme.want(`(await fetch("/demo-endpoint", { method: "POST", body: "{}" })).text()`, "invalid signature")
 
 	app.crashNode("customers.acme.orders")

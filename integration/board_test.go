@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// boardMatches is true if the page shows exactly the backend's cards, which boardPage.loadWanted has read.
+// boardMatches is true if the page shows exactly the backend's cards, which equalsBackend has read.
 const boardMatches = `!all("[aria-busy=true]").length && all("#board ul").map((list) => [...list.children].map((li) => li.firstChild.textContent + " by " + li.children[1].textContent).sort()).join("|") === sessionStorage.wanted`
 
 // countSockets makes a page record its WebSockets.
@@ -20,14 +20,7 @@ const countSockets = `window.sockets = []; window.WebSocket = class extends WebS
 func TestTheReactBoardEqualsItsBackend(t *testing.T) {
 	notShort(t)
 	t.Parallel()
-	project := npmProject(t)
-	apps := filepath.Join(project, "apps")
-	if err := os.CopyFS(apps, os.DirFS(appsDir)); err != nil {
-		t.Fatal(err)
-	}
-	copyFiles(t, "testdata", project, "hooks.mjs", "hooks-server.mjs", "ai-stream.mjs")
-	must(t, project, bin("tsc"), "--project", "apps/board")
-	app := startExampleAppIn(t, apps, "board")
+	app, project := startBoard(t)
 	ann, bob, third := app.openBoard("ann"), app.openBoard("bob"), app.openBoard("ann")
 	tabs := []boardPage{ann, bob, third}
 	agree := func(after string) {
@@ -38,14 +31,7 @@ func TestTheReactBoardEqualsItsBackend(t *testing.T) {
 		}
 	}
 
-	ann.eval(`window.realFetch = fetch, window.fetch = (to, init) => (to === "/save" ? new Promise((go) => { window.go = () => go(realFetch(to, init)); }) : realFetch(to, init))`)
-	ann.add(appMarkup)
-	ann.until(`texts("[aria-busy=true] span").length === 1`)
-	ann.eval(`window.fetch = realFetch, go()`)
-	bob.shows(appMarkup)
-	bob.click("Start")
-	bob.add(" ")
-	bob.shows("a title has 1 to 100 characters")
+	ann.savesOptimistically(bob)
 	agree("optimistic updates")
 
 	writes := `Promise.all([...Array(%d).keys()].map((i) => call("/save", { id: crypto.randomUUID(), title: "%s " + i, column: i %% 3 })))`
@@ -84,16 +70,20 @@ func TestTheReactBoardEqualsItsBackend(t *testing.T) {
 	bob.pointsFor(third, "Bob")
 	agree("a killed node")
 	stream()
+	ann.outlastsTheRateLimit()
+	ann.runsTheHooks(project, app.adminToken())
+}
 
-	ann.eval(`window.limited = (await direct(await call("/token"))).subscribe("board.room", {
-		presence: {}, onError() {}, onState: (state) => state === "open" && Array.from({ length: 150 }, (_, i) => limited.setStatus(i + 1)),
-		onPresence: ({ updated = [] }) => updated.forEach((member) => window.lastStatus = member.status) })`)
-	ann.until(`window.lastStatus === 150`) // although the token allows 100 per second
-
-	admin := app.logged(`sign in with: (\S+)\)`)
-	must(t, project, "node", "hooks-server.mjs")
-	script := must(t, project, bin("esbuild"), "hooks.mjs", "--bundle", "--global-name=hooks", "--log-level=error")
-	ann.want(fmt.Sprintf(`new Function(%q)().check((await call("/nodes")).slice(1), %q)`, script+"return hooks", admin), "ok")
+// startBoard checks the board's types and starts it, in a project that has installed the tarball.
+func startBoard(t *testing.T) (app *exampleApp, project string) {
+	project = npmProject(t)
+	apps := filepath.Join(project, "apps")
+	if err := os.CopyFS(apps, os.DirFS(appsDir)); err != nil {
+		t.Fatal(err)
+	}
+	copyFiles(t, "testdata", project, "hooks.mjs", "hooks-server.mjs", "ai-stream.mjs")
+	must(t, project, bin("tsc"), "--project", "apps/board")
+	return startExampleAppIn(t, apps, "board"), project
 }
 
 // boardPage is a tab with the board.
@@ -127,6 +117,32 @@ func (p boardPage) add(title string) {
 	p.click("Add")
 }
 
+// savesOptimistically adds a card, which is shown before the backend has it. The other tab moves it, and has its own card refused.
+func (p boardPage) savesOptimistically(other boardPage) {
+	p.eval(`window.realFetch = fetch, window.fetch = (to, init) => (to === "/save" ? new Promise((go) => { window.go = () => go(realFetch(to, init)); }) : realFetch(to, init))`)
+	p.add(appMarkup)
+	p.until(`texts("[aria-busy=true] span").length === 1`)
+	p.eval(`window.fetch = realFetch, go()`)
+	other.shows(appMarkup)
+	other.click("Start")
+	other.add(" ")
+	other.shows("a title has 1 to 100 characters")
+}
+
+// outlastsTheRateLimit sets a status too often. The last one must still arrive.
+func (p boardPage) outlastsTheRateLimit() {
+	p.eval(`window.limited = (await direct(await call("/token"))).subscribe("board.room", {
+		presence: {}, onError() {}, onState: (state) => state === "open" && Array.from({ length: 150 }, (_, i) => limited.setStatus(i + 1)),
+		onPresence: ({ updated = [] }) => updated.forEach((member) => window.lastStatus = member.status) })`)
+	p.until(`window.lastStatus === 150`) // although the token allows 100 per second
+}
+
+func (p boardPage) runsTheHooks(project, admin string) {
+	must(p.t, project, "node", "hooks-server.mjs")
+	script := must(p.t, project, bin("esbuild"), "hooks.mjs", "--bundle", "--global-name=hooks", "--log-level=error")
+	p.want(fmt.Sprintf(`new Function(%q)().check((await call("/nodes")).slice(1), %q)`, script+"return hooks", admin), "ok")
+}
+
 // pointsFor moves the pointer until another tab shows it with a name.
 func (p boardPage) pointsFor(other boardPage, name string) {
 	p.t.Helper()
@@ -147,7 +163,7 @@ func (p boardPage) equalsBackend() {
 // startAIStream runs ai-stream.mjs up to the middle of the stream "failover". finish lets it continue, and waits for its result.
 func (a *exampleApp) startAIStream(project string) (finish func()) {
 	var out tailBuffer
-	cmd := exec.CommandContext(a.test.Context(), "node", "ai-stream.mjs", a.logged(`sign in with: (\S+)\)`),
+	cmd := exec.CommandContext(a.test.Context(), "node", "ai-stream.mjs", a.adminToken(),
 		a.logged(`Node 1: (\S+)`)+","+a.logged(`Node 2: (\S+)`)+","+a.logged(`Node 3: (\S+)`))
 	cmd.Dir, cmd.Stdout, cmd.Stderr = project, &out, &out
 	input, err := cmd.StdinPipe()
