@@ -28,12 +28,21 @@ func (s *Server) listRejections(w http.ResponseWriter, r *http.Request) error {
 // recordRequest records the rejection of a request that a handler serves, or of one event in it.
 // who is nil if the client was not identified, and an empty topic means that of the path.
 func (s *Server) recordRequest(r *http.Request, who *auth.Principal, topic string, err error) {
-	route := s.routes.Find(r)
-	if route == nil || route.Operation == "" || r.Method != http.MethodPost {
+	route, method := s.routes.Find(r), r.Method
+	if method == http.MethodOptions { // after a refused preflight, the browser never sends the request
+		method = r.Header.Get("Access-Control-Request-Method")
+	}
+	var op protocol.Operation
+	switch {
+	case route != nil && route.Read && method == http.MethodGet:
+		op = protocol.OperationSubscribe
+	case route != nil && route.Operation != "" && method == http.MethodPost:
+		op = route.Operation
+	default:
 		return
 	}
 	s.metrics.Rejections.Add(metrics.Attempt{
-		Operation: route.Operation, Transport: protocol.TransportHTTP, Topic: cmp.Or(topic, r.PathValue("topic")), Sub: subjectOf(who),
+		Operation: op, Transport: protocol.TransportHTTP, Topic: cmp.Or(topic, r.PathValue("topic")), Sub: subjectOf(who),
 		Addr: cmp.Or(s.identifier.Logins.Address(limits.ClientOf(r.Context()), r), limits.AddrOf(remoteAddr(r))),
 	}, api.ErrorOf(err))
 }

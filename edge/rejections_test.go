@@ -56,6 +56,12 @@ func TestEveryTransportListsItsRejections(t *testing.T) {
 	want("publish http forbidden z ann 1", "permission end")
 	s.do(http.MethodPost, "/v1/tickets", "", bearer(forged)...).want(401)
 	want("connect http bad_token   1", "signing key")
+	for method, op := range map[string]string{"POST": "publish", "GET": "subscribe"} {
+		s.do(http.MethodOptions, "/v1/topics/x/events", "", "Origin", "https://app.example", "Access-Control-Request-Method", method).want(403)
+		want(op+" http origin_not_allowed x  1", "https://app.example")
+	}
+	s.do(http.MethodPost, "/v1/events", `[{"topic":"y","data":"private"}]`, bearer(user)...).want(207)
+	want("publish http forbidden y ann 1", "permission pub")
 
 	s.do(http.MethodPost, "/v1/topics/mine/end", "", bearer(user)...).want(201)
 	socket.send(`{"id":3,"publish":{"topic":"mine","data":1}}`)

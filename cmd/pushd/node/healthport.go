@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/netutil"
@@ -19,6 +20,7 @@ import (
 const (
 	maxHealthConnections = 256
 	maxHealthHeaderBytes = 32 << 10
+	healthAcceptPause    = 50 * time.Millisecond
 	healthReadTimeout    = 2 * time.Second
 	healthWriteTimeout   = 30 * time.Second
 )
@@ -80,6 +82,10 @@ type probeListener struct{ net.Listener }
 
 func (l probeListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
+	for errors.As(err, new(syscall.Errno)) { // net/http would give up after the network error of one pending connection
+		time.Sleep(healthAcceptPause)
+		conn, err = l.Listener.Accept()
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -19,3 +19,23 @@ func TestListenersArePlainTCP(t *testing.T) {
 		t.Errorf("got protocol %d, %v, want TCP", got, err)
 	}
 }
+
+// flakyListener fails once as accept(2) does for a pending connection, and is closed afterwards.
+type flakyListener struct {
+	net.Listener
+	failed bool
+}
+
+func (l *flakyListener) Accept() (net.Conn, error) {
+	if l.failed {
+		return nil, net.ErrClosed
+	}
+	l.failed = true
+	return nil, &net.OpError{Op: "accept", Err: syscall.EPROTO}
+}
+
+func TestTheHealthPortOutlivesAFailedConnection(t *testing.T) {
+	if _, err := (probeListener{new(flakyListener)}).Accept(); err != net.ErrClosed {
+		t.Errorf("got %v, want the result of the next accept", err)
+	}
+}
