@@ -21,11 +21,11 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"if err := s.file.Sync(); err != nil {", "if err := error(nil); err != nil {", powerCuts,
 	},
 	{
-		"events that come again are stored again", "broker/partition_apply.go",
+		"events that come again are stored again", "broker/internal/replica/apply.go",
 		"if seen, ok := p.dedupe.Find(id); ok &&", "if seen, ok := p.dedupe.Find(id); false && ok &&", "twice",
 	},
 	{
-		"cursors are off by one", "broker/subscription_pull.go",
+		"cursors are off by one", "broker/internal/subscriber/subscription_pull.go",
 		"c.position = e.Position\n", "c.position = e.Position + 1\n", "was next",
 	},
 	{
@@ -37,18 +37,18 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"Fatal: n.segmentFailed, Now: n.clock.Now", "Fatal: n.segmentFailed, Now: n.cfg.wallClock()", "are gone",
 	},
 	{
-		"expected offsets are not compared", "broker/partition_apply.go",
+		"expected offsets are not compared", "broker/internal/replica/apply.go",
 		"if *q.IfMatch == last {", "if last+1 > 0 {", "have no order",
 	},
 	{
-		"retention follows a catalog that may be stale", "broker/retention_policies.go",
+		"retention follows a catalog that may be stale", "broker/internal/replica/retention_policies.go",
 		"return l.list\n", "return r.p.catalog()\n", " events of aged.",
 	},
 	{
-		"split: a parent accepts its child's topics", "broker/partition_apply.go", "if !shardOf(p).Owns(q.Event.Topic) {", "if false {", "WRONG",
+		"split: a parent accepts its child's topics", "broker/internal/replica/apply.go", "if !p.Shard().Owns(q.Event.Topic) {", "if false {", "WRONG",
 	},
 	{
-		"split: a cursor skips to the child's own events", "broker/split_cursor.go",
+		"split: a cursor skips to the child's own events", "broker/internal/subscriber/split_cursor.go",
 		"c.Began = s.Child, min(c.Position, s.Position),", "c.Began = s.Child, s.Position,", "was next",
 	},
 }
