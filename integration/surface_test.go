@@ -85,13 +85,20 @@ func commandSurface(t *testing.T) (names []string) {
 
 func routeSurface(t *testing.T) (names []string) {
 	t.Helper()
-	var api struct{ Paths map[string]map[string]any }
+	var api struct {
+		Paths map[string]map[string]struct {
+			Alias string `json:"x-alias"`
+		}
+	}
 	if err := json.Unmarshal([]byte(fileText(t, "../cmd/pushd/docs/openapi.json")), &api); err != nil {
 		t.Fatal(err)
 	}
 	for path, methods := range api.Paths {
-		for method := range methods {
+		for method, operation := range methods {
 			names = append(names, "route "+strings.ToUpper(method)+" "+path)
+			if operation.Alias != "" {
+				names = append(names, "route "+strings.ToUpper(method)+" "+operation.Alias)
+			}
 		}
 	}
 	return names
