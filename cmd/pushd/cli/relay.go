@@ -72,40 +72,37 @@ func relayPostgres(c *cli.Context) error {
 
 func relayOptions(c *cli.Context) (o outbox.Options, err error) {
 	o = outbox.Options{Interval: c.Duration("poll-interval"), Timeout: c.Duration("failover-timeout"), Log: slog.New(slog.NewTextHandler(c.App.ErrWriter, nil))}
-	source, database := "--database", input.Trim(c.String("database"))
-	if file := c.String("database-file"); file != "" {
-		source = "--database-file"
-		if database, err = readDatabaseFile(file); err != nil {
-			return o, fmt.Errorf("%s: %w", source, err)
-		}
-	}
+	o.Database = func() (*outbox.Database, error) { return readDatabase(c) }
 	switch {
 	case o.Interval < time.Millisecond || o.Interval > time.Hour:
 		return o, fmt.Errorf("--poll-interval %v: must be 1ms to 1h", o.Interval)
 	case o.Timeout < time.Second || o.Timeout > 5*time.Minute:
 		return o, fmt.Errorf("--failover-timeout %v: must be 1s to 5m", o.Timeout)
-	case database == "":
-		return o, fmt.Errorf("%s: a connection URL is required, such as postgres://app@db.internal/shop", source)
 	}
-	if o.Database, err = outbox.ParseDatabase(database); err != nil {
-		return o, fmt.Errorf("%s: %w", source, err)
-	}
-	return o, nil
+	_, err = o.Database()
+	return o, err
 }
 
-func readDatabaseFile(file string) (database string, err error) {
-	if strings.Contains(file, "://") {
-		return "", errors.New("expected a file name; pass a URL with --database")
+func readDatabase(c *cli.Context) (database *outbox.Database, err error) {
+	source, file := "--database-file", c.String("database-file")
+	var text input.Secret
+	switch {
+	case file == "":
+		source = "--database"
+		text, err = input.ParseSecretURL(c.String("database"))
+	case strings.Contains(file, "://") || strings.Contains(file, "=") && !exists(file):
+		err = errors.New("expected a file name; pass a connection string with --database")
+	default:
+		text, err = input.ReadSecret(localPath(file), input.ParseSecretURL)
 	}
-	text, err := input.ReadFile(localPath(file))
+	if err == nil && text.Reveal() == "" {
+		err = errors.New("a connection URL is required, such as postgres://app@db.internal/shop")
+	}
+	if err == nil {
+		database, err = outbox.ParseDatabase(text)
+	}
 	if err != nil {
-		return "", err
-	}
-	for number, line := range input.Lines(text) {
-		if database != "" {
-			return "", fmt.Errorf("%s, line %d: expected one connection URL on one line", file, number)
-		}
-		database = line
+		return nil, fmt.Errorf("%s: %w", source, err)
 	}
 	return database, nil
 }

@@ -10,6 +10,9 @@
 // A missing permission holds up only its topic. Its rows stay pending. If they fill the polls, a sweep reaches the
 // rows behind them in additional rounds. No round publishes a row if it has skipped an earlier one of that topic.
 //
+// A failure has one of three causes. An outage is retried, and a wrong setting ends the relay at startup. Whatever
+// remains is caused by a row's content and marks that row, so a new check in pushd or PostgreSQL cannot stop the relay.
+//
 // Nothing outlives a transaction (no LISTEN, session lock or named statement), so transaction pooling works. Polling
 // also spares the application NOTIFY, which serializes its commits.
 package outbox

@@ -14,10 +14,13 @@ const (
 )
 
 const (
-	minRows       = 32 // per round; grows with the backlog, because PostgreSQL must read each row to measure it
-	maxRows       = 4 * protocol.MaxBatchEvents
-	maxRoundBytes = 4 << 20                          // exceeded by at most one row
-	maxRowBytes   = protocol.MaxEventBytes + 128<<10 // a larger row is rejected without being transferred
+	minRows        = 32 // per round; grows with the backlog, because PostgreSQL must read each row to measure it
+	maxRows        = 4 * protocol.MaxBatchEvents
+	maxRoundBytes  = 4 << 20                          // exceeded by at most one row
+	maxRowBytes    = protocol.MaxEventBytes + 128<<10 // a larger row is rejected without being transferred
+	maxCheckedRows = 64                               // per round that reads row by row
+	maxReasonBytes = 1000
+	maxNameBytes   = 63 // of a user or database; PostgreSQL truncates longer ones
 
 	maxDenials       = 32 // responses with 403 per round, each of which costs a request
 	minSweepPause    = time.Second

@@ -4,29 +4,11 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
-
-func TestAMalformedDatabaseIsRejectedWithoutItsPassword(t *testing.T) {
-	for _, text := range []string{
-		"postgres://u:hunter2@h:port/d", "postgres://u:1/hunter2@h/d", "postgres://u:a@hunter2@h/d", "postgres://u:1#hunter2@h/d",
-		"postgres://u:hunter2%zz@h/d", "postgresql+psycopg://u:hunter2@h/d?sslmode=disable", "jdbc:postgresql://h/d?password=hunter2",
-		"password=a hunter2 host=h", "password='hunter2", "postgres://h/d?password=hunter2&sslmode=maybe", "u:hunter2@h/d",
-	} {
-		if _, err := ParseDatabase(text); err == nil || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%s: got %v, want an error without the password", text, err)
-		}
-	}
-	for _, text := range []string{"postgresql://u:a%40%2Fb@h:1,g:2/d", "host=h password='a@/b'"} {
-		if c, err := ParseDatabase(text); err != nil || c.Password != "a@/b" {
-			t.Errorf("%s: got %v, want the password a@/b", text, err)
-		}
-	}
-}
 
 func TestTableNamesAreIdentifiers(t *testing.T) {
 	for name, want := range map[string]bool{"t": true, `app."Outbox"`: true, "": false, "a.b.c": false, "t;": false, `"a'b"`: false, "t\n": false} {
@@ -38,7 +20,8 @@ func TestTableNamesAreIdentifiers(t *testing.T) {
 
 func TestOnlyAnEventsOwnFaultRejectsItsRow(t *testing.T) {
 	for code, permanent := range map[protocol.Code]bool{
-		protocol.PayloadTooLarge: true, protocol.TopicEnded: true,
+		protocol.PayloadTooLarge: true, protocol.TopicEnded: true, protocol.BadRequest: true, "a_later_code": true,
+		protocol.NoSuchRoute: false, protocol.UpgradePending: false, protocol.HeadTooLarge: false,
 		protocol.TokenExpired: false, protocol.BadToken: false, protocol.TooManyRequests: false, protocol.NoLeader: false, protocol.Internal: false,
 	} {
 		const faulty = 9

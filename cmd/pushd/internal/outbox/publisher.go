@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
@@ -36,8 +38,8 @@ func (p *publisher) publish(ctx context.Context, rows []row) error {
 		}
 		r := pending[0]
 		switch cause, _ := errors.AsType[*protocol.Error](err); {
-		case n == 1 && isPermanent(err):
-			r.rejected, pending = cause, pending[1:]
+		case n == 1 && rejection(err) != nil:
+			r.rejected, pending = rejection(err), pending[1:]
 		case n == 1 && protocol.CodeOf(err) == protocol.Forbidden:
 			pending, denials = deny(pending, r.event.Topic, cause), denials+1
 		default:
@@ -89,13 +91,26 @@ func isDenial(err error) bool {
 	return ok && protocol.CodeOf(blocked.cause) == protocol.Forbidden
 }
 
-// isPermanent reports whether an error is caused by the event, and not by the credentials or the cluster.
-func isPermanent(err error) bool {
-	switch protocol.CodeOf(err) {
-	case protocol.BadTopic, protocol.BadEventID, protocol.BadEventType, protocol.BadHeader, protocol.BadJSON, protocol.PayloadTooLarge, protocol.TopicEnded:
-		return true
+// rejection returns the reason if a single event failed because of its content. That is the default for
+// pushd's client errors; the exceptions concern the credentials, the route or the cluster.
+func rejection(err error) *protocol.Error {
+	e, ok := errors.AsType[*protocol.Error](err)
+	if !ok {
+		if strings.Contains(err.Error(), "the server returned 413") { // other responses of a proxy say nothing about the row
+			return protocol.PayloadTooLarge.Errorf("a proxy in front of pushd rejected the row's size")
+		}
+		return nil
 	}
-	return false
+	switch status := e.Code.Status(); status {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusRequestTimeout,
+		http.StatusTooManyRequests, http.StatusRequestHeaderFieldsTooLarge:
+		return nil
+	default:
+		if status >= http.StatusInternalServerError || e.RetryAfter > 0 || e.Code == protocol.UpgradePending {
+			return nil
+		}
+		return e
+	}
 }
 
 // blockedError is the failure of the row that later rows wait for.

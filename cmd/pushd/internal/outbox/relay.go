@@ -7,18 +7,16 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/pushd/pushd/protocol"
 )
 
 // Options configure a [Relay]. All are required.
 type Options struct {
-	Database *pgx.ConnConfig // from [ParseDatabase]
+	Database func() (*Database, error) // called for each connection, so that it can read a changed password
 	Table    Table
 	Publish  PublishFunc
 	Interval time.Duration // between polls while there is no backlog
@@ -31,8 +29,9 @@ type Relay struct {
 	options     Options
 	metrics     metrics
 	publisher   publisher
-	session     *session // nil while disconnected
-	started     bool     // a round has begun, so the database settings are valid
+	session     *session  // nil while disconnected
+	started     bool      // a round has begun, so the database settings are valid
+	rejectedAt  time.Time // of the first login in a series of rejected ones
 	poll, sweep scan
 
 	lastError string // "" after a success
@@ -45,7 +44,7 @@ func New(o Options) *Relay {
 }
 
 // Run relays until ctx ends, and finishes the round in progress. It returns an error only if the database rejects the
-// settings at startup. All other failures are retried with backoff.
+// settings at startup, or later the login for longer than the timeout. All other failures are retried with backoff.
 func (r *Relay) Run(ctx context.Context) error {
 	defer r.disconnect()
 	for backoff := firstBackoff; ctx.Err() == nil; {
@@ -53,7 +52,7 @@ func (r *Relay) Run(ctx context.Context) error {
 		if err == nil {
 			more, err = r.step(ctx)
 		}
-		if fatal := settingsError(err); fatal != nil && !r.started {
+		if fatal := r.fatal(err); fatal != nil && ctx.Err() == nil {
 			return fatal
 		}
 		r.report(err)
@@ -74,16 +73,17 @@ func (r *Relay) Run(ctx context.Context) error {
 	return nil
 }
 
-// settingsError returns an error if err is about the login, the database name, the table or the privileges.
-func settingsError(err error) error {
-	switch e, ok := errors.AsType[*pgconn.PgError](err); {
-	case !ok:
-	case e.Code == "42P01", e.Code == "42703":
-		return fmt.Errorf("%w\n'pushctl relay postgres --print-schema' prints the table's definition", err)
-	case e.Code == "42501":
-		return fmt.Errorf("%w\nthe relay needs SELECT, UPDATE and DELETE on all rows of the table", err)
-	case e.Code == "3D000", strings.HasPrefix(e.Code, "28"), strings.HasPrefix(e.Code, "42"):
-		return err
+// fatal returns the error that ends the relay, or nil. A password from a flag or a variable changes only with a restart.
+func (r *Relay) fatal(err error) error {
+	switch {
+	case !r.started:
+		return asSettingsError(err)
+	case !isRejectedLogin(err):
+		r.rejectedAt = time.Time{}
+	case r.rejectedAt.IsZero():
+		r.rejectedAt = time.Now()
+	case time.Since(r.rejectedAt) > r.options.Timeout:
+		return fmt.Errorf("%w\nrestart the relay with the new credentials", err)
 	}
 	return nil
 }
@@ -92,17 +92,21 @@ func (r *Relay) connect(ctx context.Context) error {
 	if r.session != nil {
 		return nil
 	}
-	conn, err := pgx.ConnectConfig(ctx, r.options.Database)
+	database, err := r.options.Database()
 	if err != nil {
 		return err
 	}
+	conn, err := pgx.ConnectConfig(ctx, database.config)
+	if err != nil {
+		return database.explain(err)
+	}
 	ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
 	defer cancel()
-	r.session, r.poll.handled, r.sweep.handled = &session{conn, r.options.Table}, 0, 0
-	if err := r.session.checkAccess(ctx); err != nil {
+	r.session, r.poll.handled, r.sweep.handled = newSession(conn, r.options.Table, database.searchPath), 0, 0
+	if err := r.session.checkTable(ctx); err != nil {
 		return r.abort("check", err)
 	}
-	r.options.Log.Info("connected", "host", r.options.Database.Host, "database", r.options.Database.Database, "table", r.options.Table)
+	r.options.Log.Info("connected", "host", database.config.Host, "database", database.config.Database, "table", r.options.Table)
 	return nil
 }
 
@@ -145,25 +149,21 @@ func (r *Relay) round(ctx context.Context, s *scan) (more bool, err error) {
 	// This deadline precedes the loss of the lock, so a relay that was frozen does not go on with stale rows.
 	publishing, stop := context.WithTimeout(ctx, r.options.Timeout*4/5)
 	defer stop()
-	locked, oldest, err := r.session.begin(ctx, s, r.options.Timeout)
+	b, err := r.take(ctx, s, r.session.read)
+	if isContentError(err) {
+		if _, err = r.session.conn.Exec(ctx, "ROLLBACK"); err == nil {
+			b, err = r.take(ctx, s, r.session.readEach)
+		}
+	}
 	if err != nil {
-		return false, r.abort("lock", err)
+		return false, r.abort("read", err)
 	}
-	r.started = true
-	var rows []row
-	if locked {
-		if rows, more, err = r.session.read(ctx, s); err == nil && s.paging {
-			err = r.session.keepOrder(ctx, s.after, rows)
-		}
-		if err != nil {
-			return false, r.abort("read", err)
-		}
-	}
+	rows := b.rows
 	if !s.sweeps {
-		r.metrics.oldest.Store(&oldest)
+		r.metrics.oldest.Store(&b.oldest)
 	}
 	unpublished := r.publisher.publish(publishing, rows)
-	contended := !locked && !oldest.IsZero()
+	contended := !b.locked && !b.oldest.IsZero()
 	if !s.sweeps && !contended {
 		unpublished = cmp.Or(unpublished, firstDenial(rows))
 		r.metrics.setBlocked(unpublished)
@@ -172,7 +172,28 @@ func (r *Relay) round(ctx context.Context, s *scan) (more bool, err error) {
 		return false, r.abort("update", err)
 	}
 	r.count(rows)
-	return !contended && s.advance(rows, more, time.Now()), unpublished
+	return !contended && s.advance(rows, b.more, time.Now()), unpublished
+}
+
+// batch is what a round has to publish.
+type batch struct {
+	rows         []row
+	locked, more bool
+	oldest       time.Time
+}
+
+// take begins a transaction and, if it gets the lock, reads the rows of a scan.
+func (r *Relay) take(ctx context.Context, s *scan, read func(context.Context, *scan) ([]row, bool, error)) (b batch, err error) {
+	if b.locked, b.oldest, err = r.session.begin(ctx, s, r.options.Timeout); err != nil {
+		return b, err
+	}
+	if r.started = true; !b.locked {
+		return b, nil
+	}
+	if b.rows, b.more, err = read(ctx, s); err == nil && s.paging {
+		err = r.session.keepOrder(ctx, s.after, b.rows)
+	}
+	return b, err
 }
 
 // count records the outcomes of a committed round.

@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// isPending includes an empty error, which migrations and database tools write instead of NULL.
+const isPending = `coalesce(error, '') = ''`
+
 // scan selects the rows of a round. A poll reads the first pending rows. A sweep pages through
 // all of them, and so gets past denied rows.
 type scan struct {
@@ -23,9 +26,9 @@ func (s *scan) limit() int { return min(max(4*s.handled, minRows), maxRows) }
 // reads returns the condition for the rows of the next round.
 func (s *scan) reads() string {
 	if s.paging {
-		return fmt.Sprintf("error IS NULL AND seq > %d", s.after)
+		return fmt.Sprintf("%s AND seq > %d", isPending, s.after)
 	}
-	return "error IS NULL"
+	return isPending
 }
 
 // advance moves past the rows of a committed round, and reports whether the scan has rows left.

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -46,22 +47,50 @@ func (t Table) Schema() string {
 
 // session is a connection to the database of an outbox table. It must be closed after any error.
 type session struct {
-	conn  *pgx.Conn
-	table Table
+	conn        *pgx.Conn
+	table       Table
+	setPath     string // a statement that sets the search path for one transaction, or ""
+	reasonBytes int    // that the error column can hold
 }
 
-// checkAccess tests the columns and privileges. Without DELETE, the relay would publish the same rows forever.
-func (s *session) checkAccess(ctx context.Context) error {
-	_, err := s.conn.Exec(ctx, fmt.Sprintf(`SELECT seq, id, topic, type, headers, data, created, error FROM %[1]s WHERE false;
-UPDATE %[1]s SET error = NULL WHERE false; DELETE FROM %[1]s WHERE false`, s.table))
-	return err
+func newSession(conn *pgx.Conn, table Table, searchPath string) *session {
+	s := &session{conn: conn, table: table, reasonBytes: maxReasonBytes}
+	if searchPath != "" {
+		s.setPath = fmt.Sprintf(`SELECT set_config('search_path', E'%s', true);`, strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(searchPath))
+	}
+	return s
+}
+
+// checkSQL tests the columns and privileges. Without DELETE, the relay would publish the same rows forever.
+const checkSQL = `%[2]s SELECT seq, id, topic, type, headers, data, created, error FROM %[1]s WHERE false;
+UPDATE %[1]s SET error = NULL WHERE false; DELETE FROM %[1]s WHERE false;
+SELECT typcategory, greatest(atttypmod, typtypmod) - 4 FROM pg_attribute JOIN pg_type ON pg_type.oid = atttypid
+WHERE attrelid = '%[1]s'::regclass AND attname IN ('error', 'seq') ORDER BY attname`
+
+// checkTable runs checkSQL, and learns the length of the error column.
+func (s *session) checkTable(ctx context.Context) error {
+	results, err := s.conn.PgConn().Exec(ctx, fmt.Sprintf(checkSQL, s.table, s.setPath)).ReadAll()
+	if err != nil {
+		return err
+	}
+	switch columns := results[len(results)-1].Rows; {
+	case len(columns) != 2 || string(columns[0][0]) != "S":
+		return settingsError{errors.New("the column error must be text or varchar")}
+	case string(columns[1][0]) != "N":
+		return settingsError{errors.New("the column seq must be an integer")}
+	default:
+		if length, _ := strconv.Atoi(string(columns[0][1])); length > 0 {
+			s.reasonBytes = min(length, maxReasonBytes)
+		}
+		return nil
+	}
 }
 
 // beginSQL starts a round. READ WRITE fails on a standby. The timeouts release the lock of a relay that is frozen
 // between statements or during a result. The statistics of a queue are always stale, so the plan is pinned to the
 // index. row_security = off fails where a policy would hide rows. SQL_ASCII text is read unchecked, so that invalid
 // UTF-8 rejects one row instead of the query. The lock's first key is "push" in ASCII.
-const beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE;
+const beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE; %[4]s
 SET LOCAL idle_in_transaction_session_timeout = %[2]d; SET LOCAL tcp_user_timeout = %[2]d; SET LOCAL statement_timeout = %[2]d;
 SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL jit = off; SET LOCAL row_security = off;
 SELECT set_config('client_encoding', 'SQL_ASCII', true) WHERE current_setting('server_encoding') = 'SQL_ASCII';
@@ -71,7 +100,7 @@ FROM (SELECT created FROM %[1]s WHERE %[3]s ORDER BY seq LIMIT 1) oldest`
 // begin opens a transaction and, if the scan has rows, tries the lock. oldest is the first row's creation time by the
 // local clock, or zero. The rows must be read by a later statement, whose snapshot has the last holder's deletions.
 func (s *session) begin(ctx context.Context, of *scan, timeout time.Duration) (locked bool, oldest time.Time, err error) {
-	results, err := s.conn.PgConn().Exec(ctx, fmt.Sprintf(beginSQL, s.table, timeout.Milliseconds(), of.reads())).ReadAll()
+	results, err := s.conn.PgConn().Exec(ctx, fmt.Sprintf(beginSQL, s.table, timeout.Milliseconds(), of.reads(), s.setPath)).ReadAll()
 	if err != nil || len(results[len(results)-1].Rows) == 0 {
 		return false, oldest, err
 	}
@@ -90,8 +119,31 @@ WHERE earlier < %[4]d ORDER BY seq`
 
 // read returns the next rows of a scan. more reports whether a limit was reached.
 func (s *session) read(ctx context.Context, of *scan) (list []row, more bool, err error) {
-	limit := of.limit()
-	rows, err := s.conn.Query(ctx, fmt.Sprintf(readSQL, s.table, maxRowBytes, limit, maxRoundBytes, of.reads()))
+	return s.readWhere(ctx, of.reads(), of.limit())
+}
+
+// readEach is read after a content error. It reads row by row, and rejects those that PostgreSQL cannot return.
+func (s *session) readEach(ctx context.Context, of *scan) (list []row, more bool, err error) {
+	found, _ := s.conn.Query(ctx, fmt.Sprintf(`SELECT seq FROM %s WHERE %s ORDER BY seq LIMIT %d`, s.table, of.reads(), maxCheckedRows))
+	numbers, err := pgx.CollectRows(found, pgx.RowTo[int64]) // includes the error of Query
+	if err == nil {
+		_, err = s.conn.Exec(ctx, "SAVEPOINT unread")
+	}
+	for size := 0; err == nil && len(numbers) > 0 && size < maxRoundBytes; numbers = numbers[1:] {
+		var one []row
+		if one, _, err = s.readWhere(ctx, fmt.Sprintf("%s AND seq = %d", isPending, numbers[0]), 1); isContentError(err) {
+			one = []row{{seq: numbers[0], rejected: protocol.BadRequest.Errorf("PostgreSQL cannot read the row: %v", err)}}
+			_, err = s.conn.Exec(ctx, "ROLLBACK TO unread")
+		}
+		for _, r := range one {
+			list, size = append(list, r), size+len(r.event.Data)
+		}
+	}
+	return list, true, err
+}
+
+func (s *session) readWhere(ctx context.Context, condition string, limit int) (list []row, more bool, err error) {
+	rows, err := s.conn.Query(ctx, fmt.Sprintf(readSQL, s.table, maxRowBytes, limit, maxRoundBytes, condition))
 	if err != nil {
 		return nil, false, err
 	}
@@ -118,7 +170,7 @@ func (s *session) keepOrder(ctx context.Context, passed int64, rows []row) error
 	if len(byTopic) == 0 {
 		return nil
 	}
-	query := fmt.Sprintf(`SELECT topic, min(seq) FROM %s WHERE error IS NULL AND seq <= $1 AND topic = ANY($2::text[]) GROUP BY topic`, s.table)
+	query := fmt.Sprintf(`SELECT topic, min(seq) FROM %s WHERE %s AND seq <= $1 AND topic::text = ANY($2::text[]) GROUP BY topic`, s.table, isPending)
 	skipped, err := s.conn.Query(ctx, query, passed, slices.Collect(maps.Keys(byTopic)))
 	if err != nil {
 		return err
@@ -142,7 +194,8 @@ func (s *session) commit(ctx context.Context, rows []row) error {
 		if r := &rows[i]; r.published {
 			published = append(published, r.seq)
 		} else if r.rejected != nil {
-			batch.Queue(fmt.Sprintf(`UPDATE %s SET error = $1 WHERE seq = $2`, s.table), toASCII(r.reason()), r.seq)
+			reason := toASCII(r.reason())
+			batch.Queue(fmt.Sprintf(`UPDATE %s SET error = $1 WHERE seq = $2`, s.table), reason[:min(len(reason), s.reasonBytes)], r.seq)
 		}
 	}
 	if len(published) > 0 {
