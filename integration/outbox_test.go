@@ -32,6 +32,11 @@ func TestTheOutboxRelay(t *testing.T) {
 	t.Run("keeps rows while refused", s.testRefusal)
 	t.Run("passes forbidden rows and retries them in order", s.testPermissions)
 	t.Run("exits on wrong settings", s.testSettings)
+	t.Run("marks rows for causes that it does not know", s.testUnforeseenContent)
+	t.Run("works with a framework's table", s.testFrameworkTable)
+	t.Run("checks settings through PgBouncer", s.testPooledSettings)
+	t.Run("tells a rejected connection from an outage", s.testRejectedConnections)
+	t.Run("follows a rotated password", s.testRotatedPassword)
 	t.Run("has the documented metrics", s.testMetrics)
 	t.Run("survives faults", s.testFaults)
 }

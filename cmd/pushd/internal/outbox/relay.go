@@ -26,13 +26,14 @@ type Options struct {
 
 // Relay moves the rows of one table to pushd.
 type Relay struct {
-	options     Options
-	metrics     metrics
-	publisher   publisher
-	session     *session  // nil while disconnected
-	started     bool      // a round has begun, so the database settings are valid
-	rejectedAt  time.Time // of the first login in a series of rejected ones
-	poll, sweep scan
+	options      Options
+	metrics      metrics
+	publisher    publisher
+	session      *session  // nil while disconnected
+	started      bool      // a round has begun, so the database settings are valid
+	rejectedAt   time.Time // of the first login in a series of rejected ones
+	commitFailed bool
+	poll, sweep  scan
 
 	lastError string // "" after a success
 	loggedAt  time.Time
@@ -168,7 +169,7 @@ func (r *Relay) round(ctx context.Context, s *scan) (more bool, err error) {
 		unpublished = cmp.Or(unpublished, firstDenial(rows))
 		r.metrics.setBlocked(unpublished)
 	}
-	if err := r.session.commit(ctx, rows); err != nil {
+	if err := r.commit(ctx, rows); err != nil {
 		return false, r.abort("update", err)
 	}
 	r.count(rows)
@@ -194,6 +195,17 @@ func (r *Relay) take(ctx context.Context, s *scan, read func(context.Context, *s
 		err = r.session.keepOrder(ctx, s.after, b.rows)
 	}
 	return b, err
+}
+
+// commit ends a round. If the content of a row prevents that, the next round with rows commits row by row.
+func (r *Relay) commit(ctx context.Context, rows []row) (err error) {
+	if r.commitFailed && len(rows) > 0 {
+		r.commitFailed = false
+		return r.session.commitEach(ctx, rows)
+	}
+	err = r.session.commit(ctx, rows)
+	r.commitFailed = r.commitFailed || isContentError(err)
+	return err
 }
 
 // count records the outcomes of a committed round.

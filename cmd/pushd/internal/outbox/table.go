@@ -186,6 +186,8 @@ func (s *session) keepOrder(ctx context.Context, passed int64, rows []row) error
 	return err
 }
 
+const markSQL = `UPDATE %s SET error = $1 WHERE seq = $2`
+
 // commit deletes the published rows, marks the rejected ones and ends the transaction.
 func (s *session) commit(ctx context.Context, rows []row) error {
 	var batch pgx.Batch
@@ -194,8 +196,7 @@ func (s *session) commit(ctx context.Context, rows []row) error {
 		if r := &rows[i]; r.published {
 			published = append(published, r.seq)
 		} else if r.rejected != nil {
-			reason := toASCII(r.reason())
-			batch.Queue(fmt.Sprintf(`UPDATE %s SET error = $1 WHERE seq = $2`, s.table), reason[:min(len(reason), s.reasonBytes)], r.seq)
+			batch.Queue(fmt.Sprintf(markSQL, s.table), s.storable(r.reason()), r.seq)
 		}
 	}
 	if len(published) > 0 {
@@ -205,8 +206,43 @@ func (s *session) commit(ctx context.Context, rows []row) error {
 	return s.conn.SendBatch(ctx, &batch).Close()
 }
 
-// toASCII escapes a text so that every database encoding can store it.
-func toASCII(text string) string {
-	quoted := strconv.QuoteToASCII(text)
-	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+// commitEach is commit after a content error, such as a violated constraint. It marks a published row
+// that cannot be deleted, and stores only the code if the table rejects the reason.
+func (s *session) commitEach(ctx context.Context, rows []row) (err error) {
+	for i := 0; i < len(rows) && err == nil; i++ {
+		r := &rows[i]
+		if r.published {
+			if err = s.try(ctx, fmt.Sprintf(`DELETE FROM %s WHERE seq = $1`, s.table), r.seq); isContentError(err) {
+				r.published, r.rejected = false, protocol.Conflict.Errorf("the row was published, but cannot be deleted: %v", err)
+			}
+		}
+		if r.rejected != nil {
+			if err = s.try(ctx, fmt.Sprintf(markSQL, s.table), s.storable(r.reason()), r.seq); isContentError(err) {
+				err = s.try(ctx, fmt.Sprintf(markSQL, s.table), s.storable(string(r.rejected.Code)), r.seq)
+			}
+		}
+	}
+	if err == nil {
+		_, err = s.conn.Exec(ctx, "COMMIT")
+	}
+	return err
+}
+
+// try runs a statement whose failure leaves the transaction usable.
+func (s *session) try(ctx context.Context, sql string, args ...any) error {
+	if _, err := s.conn.Exec(ctx, "SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT untried"); err != nil {
+		return err
+	}
+	_, err := s.conn.Exec(ctx, sql, args...)
+	if err != nil {
+		_, _ = s.conn.Exec(ctx, "ROLLBACK TO untried") // the next statement fails if this one does
+	}
+	return err
+}
+
+// storable escapes a reason so that every database encoding can store it, and shortens it to fit.
+func (s *session) storable(reason string) string {
+	quoted := strconv.QuoteToASCII(reason)
+	reason = strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+	return reason[:min(len(reason), s.reasonBytes)]
 }
