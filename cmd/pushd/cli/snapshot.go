@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +19,8 @@ func snapshotCommand() *cli.Command {
 	return &cli.Command{
 		Name: "snapshot", Usage: "save all events and policies to a file, and restore them",
 		Description: `A snapshot contains the policies, the revocations and every retained event acknowledged
-before it started. Webhooks are optional. It excludes keys and presence.`,
+before it started. Webhooks are optional. It excludes keys and presence.
+FILE - is standard output or input. restore and inspect also read gzip.`,
 		Subcommands: []*cli.Command{
 			{
 				Name: "save", Usage: "write a snapshot", ArgsUsage: "FILE", Action: withClient(1, saveSnapshot),
@@ -55,29 +54,25 @@ func snapshotFile(c *cli.Context) (string, error) {
 	return c.Args().First(), nil
 }
 
-// saveSnapshot writes beside the file and renames, so that a file of that name
-// is always whole.
 func saveSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 	path, err := snapshotFile(c)
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".pushd-snapshot-*")
-	if err != nil {
+	if isStandardOutput(c, path) {
+		p.out = c.App.ErrWriter
+	}
+	var result client.BackupResult
+	size, err := writeSnapshot(c, path, func(w io.Writer) (err error) {
+		saving := newProgress(c.App.ErrWriter, "saved", "events")
+		defer saving.line.clear()
+		result, err = cl.Admin().Backup(c.Context, w, client.BackupOptions{
+			Revocations: mayReadRevocations(c, cl), Webhooks: c.Bool("webhooks") || c.Bool("webhook-secrets"), WebhookSecrets: c.Bool("webhook-secrets"),
+			Stale:    c.Bool("stale"),
+			Progress: func(done, total uint64) { saving.pass(float64(done), float64(total)) },
+		})
 		return err
-	}
-	defer func() { _ = os.Remove(f.Name()) }() // gone where it was renamed
-	saving := newProgress(c.App.ErrWriter, "saved", "events")
-	result, err := cl.Admin().Backup(c.Context, f, client.BackupOptions{
-		Revocations: mayReadRevocations(c, cl), Webhooks: c.Bool("webhooks") || c.Bool("webhook-secrets"), WebhookSecrets: c.Bool("webhook-secrets"),
-		Stale:    c.Bool("stale"),
-		Progress: func(done, total uint64) { saving.pass(float64(done), float64(total)) },
 	})
-	saving.line.clear()
-	size, _ := f.Seek(0, io.SeekCurrent)
-	if err = cmp.Or(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
 	if err != nil {
 		return fmt.Errorf("save %s: %w", path, err)
 	}
@@ -122,8 +117,17 @@ func restoreSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 			return err
 		}
 	}
+	source, err := openSnapshot(c, path)
+	if err != nil {
+		return err
+	}
+	defer source.close()
+	f, err := source.keep()
+	if err != nil {
+		return err
+	}
 	found := len(only) == 0
-	err = readSnapshot(path, func(part wire.SnapshotPart) error {
+	err = source.read(c, func(part wire.SnapshotPart) error {
 		found = found || part.Event != nil && slices.ContainsFunc(only, func(s protocol.Selector) bool { return s.Match(part.Event.Topic) })
 		return nil
 	})
@@ -133,11 +137,6 @@ func restoreSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 	if !found {
 		return protocol.NoSuchTopic.Errorf("%s has no events of %s; to list its topics: pushctl snapshot inspect %s", path, strings.Join(c.StringSlice("topic"), ", "), path)
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }()
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -202,10 +201,15 @@ func inspectSnapshot(c *cli.Context, p *printer) error {
 	if err != nil {
 		return err
 	}
+	source, err := openSnapshot(c, path)
+	if err != nil {
+		return err
+	}
+	defer source.close()
 	var extras snapshotExtras
 	var head wire.SnapshotHead
 	topics := map[string]*topicOfSnapshot{}
-	err = readSnapshot(path, func(part wire.SnapshotPart) error {
+	err = source.read(c, func(part wire.SnapshotPart) error {
 		extras.add(part)
 		if part.Head != nil {
 			head = *part.Head
@@ -243,16 +247,4 @@ func inspectSnapshot(c *cli.Context, p *printer) error {
 	return list(p, whole, rows, []string{"TOPIC", "EVENTS", "FIRST", "LAST", "BYTES", "NEWEST"}, func(t topicOfSnapshot) []string {
 		return []string{t.Topic, fmt.Sprint(t.Events), fmt.Sprint(t.First), fmt.Sprint(t.Last), fmt.Sprint(t.Bytes), t.Newest.Format(time.RFC3339)}
 	})
-}
-
-func readSnapshot(path string, part func(wire.SnapshotPart) error) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }()
-	if err := wire.ReadSnapshot(f, part); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return nil
 }

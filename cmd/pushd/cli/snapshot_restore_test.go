@@ -44,7 +44,11 @@ func TestARestoreIntoFewerPartitionsKeepsEveryPayloadAndTime(t *testing.T) {
 	path, want := releasedBackup(t)
 	mustPushd(t, "", "snapshot", "restore", path, "--server", server)
 	mustPushd(t, "", "snapshot", "save", path, "--server", server)
-	err := readSnapshot(path, func(p wire.SnapshotPart) error {
+	saved, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = wire.ReadSnapshot(bytes.NewReader(saved), func(p wire.SnapshotPart) error {
 		if e := p.Event; e != nil {
 			if w := want[e.ID]; e.Time != w.Time || !bytes.Equal(e.Data, w.Data) {
 				t.Errorf("%s: got %.20q at %d, want %.20q at %d", e.ID, e.Data, e.Time, w.Data, w.Time)

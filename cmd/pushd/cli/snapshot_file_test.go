@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"bytes"
+	"compress/gzip"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestASnapshotTravelsThroughPipes(t *testing.T) {
+	from, to := startNode(t), startNode(t)
+	t.Chdir(t.TempDir())
+	mustPushd(t, "", "publish", "a", "first", "--server", from)
+	mustPushd(t, "", "publish", "b", "second", "--server", from)
+	code, snapshot, talk := pushd("", "snapshot", "save", "-", "--server", from)
+	if code != exitOK || exists("-") || !strings.Contains(talk, "EVENTS") {
+		t.Fatalf("got exit code %d, %s, want the summary on standard error and no file", code, talk)
+	}
+	var packed bytes.Buffer
+	packer := gzip.NewWriter(&packed)
+	_, _ = packer.Write([]byte(snapshot))
+	_ = packer.Close()
+	saveFile(t, "nightly.gz", packed.String())
+	for _, c := range []struct {
+		in, command, want string
+		code              int
+	}{
+		{snapshot[:len(snapshot)-1], "restore - --server " + to, "damaged", exitFailed},
+		{"", "restore - --server " + to, "snapshot", exitFailed},
+		{"a.b.c", "restore - --token-file - --server " + to, "PUSHD_TOKEN", exitUsage},
+		{"\x28\xb5\x2f\xfd", "inspect -", "zstd -dc", exitFailed},
+		{"", "save . --server " + from, "directory", exitUsage},
+		{packed.String(), "inspect -", "verified", exitOK},
+		{snapshot, "restore - --topic a --server " + to, "", exitOK},
+		{"", "restore nightly.gz --topic b --server " + to, "", exitOK},
+	} {
+		if _, talk, code := runWithInput(c.in, "snapshot "+c.command); code != c.code || !strings.Contains(talk, c.want) {
+			t.Errorf("%s: got %d, %s, want %d and %q", c.command, code, talk, c.code, c.want)
+		}
+	}
+	if got := mustPushd(t, "", "history", "a", "--server", to) + mustPushd(t, "", "history", "b", "--server", to); !strings.Contains(got, "first") || !strings.Contains(got, "second") {
+		t.Errorf("got %s, want both events", got)
+	}
+	t.Run("named", func(t *testing.T) { testSnapshotTargets(t, from) })
+}
+
+func testSnapshotTargets(t *testing.T, server string) {
+	saveFile(t, "real", "old")
+	if syscall.Mkfifo("fifo", 0o600) != nil || os.Symlink("real", "link") != nil || os.Symlink("out", "stdout") != nil {
+		t.Fatal("cannot create the targets")
+	}
+	inspected := make(chan string, 1)
+	go func() {
+		_, talk, _ := runWithInput("", "snapshot inspect fifo")
+		inspected <- talk
+	}()
+	for name, want := range map[string]fs.FileMode{"fifo": fs.ModeNamedPipe, "link": fs.ModeSymlink} {
+		mustPushd(t, "", "snapshot", "save", name, "--server", server)
+		if info, err := os.Lstat(name); err != nil || info.Mode().Type() != want {
+			t.Fatalf("%s was replaced: %v", name, err)
+		}
+	}
+	if talk := <-inspected; !strings.Contains(talk, "verified") {
+		t.Errorf("from the FIFO: got %s, want a whole snapshot", talk)
+	}
+	out, err := os.Create("out")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	run([]string{"pushctl", "snapshot", "save", "stdout", "--server", server}, nil, out, new(bytes.Buffer))
+	if info, _ := out.Stat(); info.Size() < 100 {
+		t.Errorf("redirected standard output got %d bytes, want the snapshot", info.Size())
+	}
+	mustPushd(t, "", "snapshot", "inspect", "real")
+	mustPushd(t, "", "snapshot", "inspect", "out")
+}
