@@ -53,7 +53,9 @@ metadata:
   labels: {app: pushd}
 spec:
   serviceName: pushd-nodes
-  replicas: {{len .Nodes}}
+{{if eq (len .Nodes) 1}}  # Do not scale this StatefulSet: without a join list, each pod would bootstrap its own cluster.
+  # For more pods, generate this file again with --nodes.
+{{end}}  replicas: {{len .Nodes}}
   # No pod is ready before the others have started, so OrderedReady would deadlock.
   podManagementPolicy: Parallel
   selector:
