@@ -111,6 +111,7 @@ func clientSettings() []setting {
 		{"auth-default-cap", groupAuth, "`PATTERN=PERMISSIONS` granted to every valid token, such as users.{sub}=sub,hist; repeatable", "none", false, func(c *config) any { return &c.AuthDefaultCap }},
 		{"auth-role-cap", groupAuth, "`ROLE/PATTERN=PERMISSIONS` granted to tokens with that role or scope, such as editor/docs.**=sub,pub; repeatable", "none", false, func(c *config) any { return &c.AuthRoleCap }},
 		{"auth-role-claim", groupAuth, "`NAME` of the claim with the roles of auth-role-cap; may be a path such as realm_access.roles", "scope", false, func(c *config) any { return &c.AuthRoleClaim }},
+		{"auth-role-no-split", groupAuth, "read a string in the role claim as one role, not as names separated by spaces", "false", false, func(c *config) any { return &c.AuthRoleNoSplit }},
 		{"auth-keys-file", groupAuth, "`FILE` with API keys and their permissions (see pushctl token --api-key)", "none", false, func(c *config) any { return &c.AuthKeysFile }},
 		{pusherAppSetting, groupAuth, "serve a Pusher Channels app with the credentials `ID:KEY:SECRET`; repeatable, and the same on all nodes", "none", true, func(c *config) any { return &c.pusher.specs }},
 		{pusherAppsFileName, groupAuth, "YAML `FILE` with Pusher Channels apps, their secrets and their options", "none", true, func(c *config) any { return &c.pusher.file }},

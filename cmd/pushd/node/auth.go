@@ -12,7 +12,7 @@ func (c *Config) auth() auth.Options {
 	return auth.Options{
 		HS256KeyFile: c.AuthHS256KeyFile, PublicKeyFile: c.AuthPublicKeyFile, JWKSURL: c.AuthJWKSURL, KeysFile: c.AuthKeysFile,
 		Issuer: c.AuthIssuer, Audience: c.AuthAudience, Log: c.Log,
-		JWKSAllowHTTP: c.AuthJWKSAllowHTTP, AudienceClaim: c.AuthAudienceClaim, CapClaim: c.AuthCapClaim, RoleClaim: c.AuthRoleClaim,
+		JWKSAllowHTTP: c.AuthJWKSAllowHTTP, AudienceClaim: c.AuthAudienceClaim, CapClaim: c.AuthCapClaim, RoleClaim: c.AuthRoleClaim, RoleNoSplit: c.AuthRoleNoSplit,
 		Public: strings.Join(c.AuthPublic, ","), DefaultCap: strings.Join(c.AuthDefaultCap, ","), RoleCap: strings.Join(c.AuthRoleCap, ","),
 	}
 }

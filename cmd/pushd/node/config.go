@@ -70,6 +70,7 @@ type Config struct {
 	AuthDefaultCap    []string // pattern=permissions of every token; a pattern may contain {sub}
 	AuthRoleCap       []string // role/pattern=permissions of the tokens with that role
 	AuthRoleClaim     string   // the claim with the roles; "" means scope
+	AuthRoleNoSplit   bool     // a string in the role claim is one role
 	AuthCapClaim      string   // the claim with the permissions; "" means cap
 	AuthAudienceClaim string   // the claim that replaces aud in tokens that have it; "" means none
 	AuthJWKSAllowHTTP bool     // AuthJWKSURL may be http beyond loopback
