@@ -18,8 +18,10 @@ func (s *outboxSite) testPooledSettings(t *testing.T) {
 	postgres.Exec(t, createOutbox(t, s.db.URL, `"App".events`), `INSERT INTO "App".events (topic, data) VALUES ('prisma', '1')`)
 	startRelay(t, s.servers, "--table", "events", "--database", pooled+"&schema=App&pgbouncer=true&connection_limit=1&keepalives=1").awaitMetric("published_total", 1)
 	for _, c := range [][3]string{
-		{postgres.Password, "wrong", "authentication failed"}, {"app:", "unknown:", "authentication failed"},
-		{"/postgres?", "/unknown?", "does not exist"}, {"sslmode=disable", "sslmode=require", "refused TLS"},
+		{postgres.Password, "wrong", "authentication failed"},
+		{"app:", "unknown:", "authentication failed"},
+		{"/postgres?", "/unknown?", "does not exist"},
+		{"sslmode=disable", "sslmode=require", "refused TLS"},
 	} {
 		startRelay(t, s.servers, "--database", strings.Replace(pooled, c[0], c[1], 1)).wantExit(c[2])
 	}

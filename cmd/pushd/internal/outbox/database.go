@@ -23,7 +23,7 @@ var (
 		"or 'host=… user=… dbname=…' with spaces between the settings and no empty value; the value is not shown because it may contain a password")
 
 	// envLine matches a URL as .env files and YAML have it.
-	envLine = regexp.MustCompile(`^(?:(?:export +)?[\w.]+ *(?:=|: ) *)?(?:"([\w+-]+://.*)"|'([\w+-]+://.*)'|([\w+-]+://.*))$`)
+	envLine = regexp.MustCompile(`^(?:(?:export +)?[\w.]+ *(?:=|: ) *)?(?:"([\w+-]+://.*)"|'([\w+-]+://.*)'|([\w+-]+://.*?))(?:\s+#.*)?$`)
 	// urlParts are the user information, the hosts and database, and the query. As in libpq, a password may contain ? and #.
 	urlParts    = regexp.MustCompile(`^(?i:postgres(?:ql)?(?:\+\w+)?|postgis|(?:pdo[-_])?pgsql|ecto)://([^@/]*@)?([^?@]*)(?:\?(.*))?$`)
 	queryStart  = regexp.MustCompile(`^([^/?]*://[^/?@]*)(\?(?:user|password|host|dbname|ssl\w*|application_name)=)`)
@@ -32,6 +32,7 @@ var (
 	escaped     = regexp.MustCompile(`\\(.)`)
 
 	parameterName = regexp.MustCompile(`^[\w.]+(\[\w+\])?$`)
+	passwordName  = regexp.MustCompile(`(?i)(password|passwd|pass|pwd)$`)
 	hostName      = regexp.MustCompile(`^([\pL\w.-]+|/[^=;]*)$`)
 	// swallowed matches a value that has absorbed the next setting, after a wrong separator or an empty value.
 	swallowed = regexp.MustCompile(`(?i)(?:password|passwd|pass|pwd)\s*[=:]|(?:^|[^\w.-])(?:host|port|user|username|dbname|database|sslmode)\s*=`)
@@ -56,7 +57,8 @@ func ParseDatabase(secret input.Secret) (*Database, error) {
 		return nil, err
 	}
 	for name, value := range params {
-		if !parameterName.MatchString(name) || !strings.HasSuffix(name, "password") && swallowed.MatchString(value) {
+		isPassword := name == "password" || name == "sslpassword" // another spelling would be sent to the server as a setting
+		if !parameterName.MatchString(name) || !isPassword && (passwordName.MatchString(name) || swallowed.MatchString(value)) {
 			return nil, errDatabase
 		}
 	}

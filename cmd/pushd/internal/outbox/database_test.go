@@ -27,7 +27,7 @@ func TestAMalformedDatabaseIsRejectedWithoutItsPassword(t *testing.T) {
 		"postgres://u:hunter2%zz@h/d", "mysql://u:hunter2@h/d", "jdbc:postgresql://h/d?password=hunter2", "postgres:/u:hunter2@h/d",
 		"password=a hunter2 host=h", "password='hunter2", "postgres://h/d?password=hunter2&sslmode=maybe", "u:hunter2@h/d",
 		"host=h user= password=hunter2 dbname=d", "host= password=hunter2", "host=h password= dbname=d", "dbname=d;user=u;password=hunter2", "host=h,password=hunter2",
-		"host=u:hunter2@h", "Host=h;Username=u;Password=hunter2", "PGPASSWORD=hunter2", "host=h application_name=a&password=hunter2", "host=h sslrootcert= password=hunter2",
+		"host=u:hunter2@h", "Host=h;Username=u;Password=hunter2", "PGPASSWORD=hunter2", "host=h user=u.password=hunter2", "host=h db_password=hunter2", "host=h application_name=a&password=hunter2", "host=h sslrootcert= password=hunter2",
 		"postgres://h/d;user=u;password=hunter2", "postgres://h/d&password=hunter2", "postgres://h/d password=hunter2", "postgres://h/d?user=u;password=hunter2",
 		"postgres://h/d?user=u?password:hunter2", "postgres://u;hunter2;h/d", "postgres://u:hunter2/d", "postgres://h/d?options=-c%20a=b;pwd=hunter2",
 	} {
@@ -54,6 +54,7 @@ func TestTheURLsOfFrameworksAndOfPsqlAreAccepted(t *testing.T) {
 		"postgresql+psycopg2://u@h/d?keepalives=1&keepalives_idle=30&":         {},
 		"host=h user=u dbname=d gssencmode=disable sslcompression=0 sslcrl=''": {},
 		`export DATABASE_URL="postgres://u@h/d"`:                               {},
+		"DATABASE_URL=postgres://u@h/d  # checked":                             {},
 		"postgres://u@h/d?schema=App":                                          {"path=", `path="App"`},
 		"postgres://u@h/d?schema_search_path=a,b":                              {"path=", "path=a,b"},
 		"postgres://h/d?user=sa@proj.iam":                                      {"u h", "sa@proj.iam h"},
