@@ -58,7 +58,7 @@ func (e *Entry) connect(p *Presence) ([]*Attendance, error) {
 	for i, topic := range e.Topics {
 		joined[i] = &Attendance{presence: p, topic: topic}
 		if e.ID != "" {
-			joined[i].member = p.connect(topic, e, now)
+			joined[i].member, joined[i].connection = p.connect(topic, e, now)
 		}
 	}
 	return joined, nil

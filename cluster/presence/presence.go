@@ -94,11 +94,11 @@ func (p *Presence) Close() {
 
 // Attendance is one connection's presence in a topic.
 type Attendance struct {
-	presence *Presence
-	member   *localMember
-	watcher  *watcher
-	topic    string
-	once     sync.Once
+	presence   *Presence
+	member     *localMember // nil: it only watches, or has left
+	watcher    *watcher
+	topic      string
+	connection *connection
 }
 
 // Join adds a connection of a member to topics. With the id "" it only watches.
@@ -123,35 +123,37 @@ func (p *Presence) watch(topic string, limit int, tell func(*wire.PresenceChange
 // Update replaces the member's info.
 func (a *Attendance) Update(info []byte) {
 	p := a.presence
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if a.member == nil {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	a.member.presence.say(info, time.Now())
 	p.changed(a.member)
 }
 
 // Leave ends the presence after grace, unless the member comes back before.
 // Calling it again does nothing.
-func (a *Attendance) Leave(grace time.Duration) { a.once.Do(func() { a.presence.leave(a, grace) }) }
-
-func (p *Presence) leave(a *Attendance, grace time.Duration) {
+func (a *Attendance) Leave(grace time.Duration) {
+	p := a.presence
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := time.Now()
+	now, m := time.Now(), a.member
 	p.unwatch(a.topic, a.watcher, now)
-	if a.member == nil {
+	if a.member, a.watcher = nil, nil; m == nil {
 		return
 	}
 	if grace <= 0 {
-		p.disconnect(a.member)
+		p.disconnect(m, a.connection)
 		return
 	}
-	l := &linger{at: now.Add(grace), member: a.member}
-	a.member.lingering = append(a.member.lingering, l)
+	l := &linger{at: now.Add(grace), member: m, connection: a.connection, next: m.lingering}
+	m.lingering = l
 	heap.Push(&p.lingers, l)
-	l.bytes = lingerBytes + len(a.member.presence.info) + len(a.member.presence.status.value)
+	l.bytes = lingerBytes + len(m.presence.info)
+	if status := a.connection.status; status != nil {
+		l.bytes += len(status.value)
+	}
 	l.total = &p.lingering
 	l.total.Add(int64(l.bytes))
 	p.signal()
@@ -264,16 +266,23 @@ func (p *Presence) RollCall(ctx context.Context, topic string) (list protocol.Pr
 
 // connect adds a connection of a member. The caller holds mu, here and in all
 // functions below.
-func (p *Presence) connect(topic string, e *Entry, now time.Time) *localMember {
+func (p *Presence) connect(topic string, e *Entry, now time.Time) (*localMember, *connection) {
+	c := p.roster.returning(topic, e.ID, e.Status)
 	m, news := p.roster.connect(topic, p.self.tally.have, e.ID, e.Info, now)
-	news = m.presence.status.set(e.Status, now) || news
+	if c == nil {
+		c = &connection{joined: now.UnixNano(), next: m.connections}
+		m.connections = c
+	}
+	if e.Status != nil && !c.says(e.Status) {
+		c.set(e.Status, p.statusOf(m), now)
+	}
 	if m.version == 0 && p.elsewhere(m.topic.key) {
 		p.audience(topic, now)
 	}
 	if p.adopt(m) || news {
 		p.changed(m)
 	}
-	return m
+	return m, c
 }
 
 // elsewhere reports whether a topic has members at other nodes.
@@ -287,17 +296,32 @@ func (p *Presence) elsewhere(key uint64) bool {
 }
 
 // adopt copies a member's info and join time from other nodes, which may lose
-// them at any time. It reports whether that changed anything.
+// them at any time, and derives its status. It reports whether that changed anything.
 func (p *Presence) adopt(m *localMember) (news bool) {
-	a := p.audiences[m.topic.name]
-	if a == nil {
-		return false
+	sources := p.sourcesOf(m)
+	var elsewhere memberStatus
+	for i := range sources {
+		if sources[i].replica != p.self.id {
+			elsewhere.merge(sources[i].status)
+		}
 	}
-	at, ok := a.find(m.presence.id)
-	return ok && m.presence.adopt(a.members[at].sources)
+	news = m.presence.adopt(sources)
+	return m.restate(elsewhere) || news
 }
 
-func (p *Presence) disconnect(m *localMember) {
+// sourcesOf returns a member as each node knows it, if this node follows the topic.
+func (p *Presence) sourcesOf(m *localMember) []presentSource {
+	if a := p.audiences[m.topic.name]; a != nil {
+		if at, ok := a.find(m.presence.id); ok {
+			return a.members[at].sources
+		}
+	}
+	return nil
+}
+
+func (p *Presence) disconnect(m *localMember, c *connection) {
+	m.unlink(c)
+	p.adopt(m)
 	p.roster.disconnect(m)
 	p.changed(m)
 }

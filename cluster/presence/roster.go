@@ -26,11 +26,12 @@ type localTopic struct {
 
 // localMember is a member connected to this node.
 type localMember struct {
-	topic      *localTopic
-	presence   memberSource
-	lingering  []*linger
-	version    uint64
-	prev, next *localMember // in the list that it is in
+	topic       *localTopic
+	presence    memberSource
+	connections *connection // a linked list; those that linger, too
+	lingering   *linger     // a linked list, newest first
+	version     uint64
+	prev, next  *localMember // in the list that it is in
 }
 
 // memberSource is a member as one node knows it.
@@ -48,12 +49,11 @@ func (m *memberSource) say(info []byte, now time.Time) {
 	m.info, m.infoAt = info, max(now.UnixNano(), m.infoAt+1)
 }
 
-// adopt takes the newest info and status and the earliest join time from other nodes. It
+// adopt takes the newest info and the earliest join time from other nodes. It
 // reports whether that changed anything.
 func (m *memberSource) adopt(others []presentSource) (news bool) {
 	for i := range others {
 		s := &others[i]
-		news = m.status.merge(s.status) || news
 		if s.since < m.since {
 			m.since, news = s.since, true
 		}
@@ -66,16 +66,49 @@ func (m *memberSource) adopt(others []presentSource) (news bool) {
 
 // linger is a connection that may come back.
 type linger struct {
-	at     time.Time // when it is given up
-	member *localMember
-	over   bool // it came back
-	bytes  int
-	total  *atomic.Int64 // has the bytes until it is over
+	at         time.Time // when it is given up
+	member     *localMember
+	connection *connection
+	next       *linger // of the same member
+	over       bool    // it came back
+	bytes      int
+	total      *atomic.Int64 // has the bytes until it is over
+}
+
+func (l *linger) unlink() {
+	at := &l.member.lingering
+	for *at != l {
+		at = &(*at).next
+	}
+	*at = l.next
 }
 
 func (l *linger) end() {
+	l.unlink()
 	l.over = true
 	l.total.Add(-int64(l.bytes))
+}
+
+// returning finds the lingering connection that a new one replaces, and moves it to the front of
+// its list. It prefers one with the same status, because polling tabs return in any order.
+func (r roster) returning(topic, id string, status []byte) *connection {
+	t := r[topic]
+	if t == nil {
+		return nil
+	}
+	at, ok := t.find(id)
+	if !ok || t.members[at].lingering == nil {
+		return nil
+	}
+	m := t.members[at]
+	for l := m.lingering; l != nil; l = l.next {
+		if l.connection.says(status) {
+			l.unlink()
+			l.next, m.lingering = m.lingering, l
+			break
+		}
+	}
+	return m.lingering.connection
 }
 
 // connect adds a connection to a member, or takes back one that may come back.
@@ -97,9 +130,8 @@ func (r roster) connect(topic string, head uint64, id string, info []byte, now t
 		m.presence.say(info, now)
 		news = true
 	}
-	if n := len(m.lingering); n > 0 {
-		m.lingering[n-1].end()
-		m.lingering = m.lingering[:n-1]
+	if m.lingering != nil {
+		m.lingering.end()
 		return m, news
 	}
 	m.presence.connections++

@@ -89,8 +89,7 @@ func (p *Presence) expire(now time.Time, s *steps) {
 		heap.Pop(&p.lingers)
 		if !l.over {
 			l.end()
-			l.member.lingering = slices.DeleteFunc(l.member.lingering, func(other *linger) bool { return other == l })
-			p.disconnect(l.member)
+			p.disconnect(l.member, l.connection)
 		}
 	}
 }

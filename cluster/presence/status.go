@@ -5,26 +5,52 @@ import (
 	"time"
 )
 
+// A member's status is the one that its remaining connections have set most recently. A
+// connection that joins without one inherits the member's, so that the status survives a
+// reconnect, until another connection sets a newer one.
+
 // memberStatus is what a client says about its member. It has its own timestamp, so that
 // concurrent changes of info and status on different nodes both survive.
 type memberStatus struct {
 	value []byte
-	at    int64 // nanoseconds since 1970; 0: never set
+	at    int64 // nanoseconds since 1970; 0: never set; see also inherited
 }
 
-// set applies a client's JSON and reports whether that changed anything.
-func (s *memberStatus) set(value []byte, now time.Time) bool {
-	if value == nil {
-		return false
+// inheritedBelow separates the two units of memberStatus.at.
+const inheritedBelow = 1e17
+
+// inherited returns the status with its time in microseconds. Any status that a remaining
+// connection has set itself then outranks it, also on nodes that only compare times.
+func (s memberStatus) inherited() memberStatus { return memberStatus{s.value, s.setAt() / 1000} }
+
+// setAt returns when a client set the status, in nanoseconds since 1970.
+func (s memberStatus) setAt() int64 {
+	if s.at < inheritedBelow {
+		return s.at * 1000
 	}
+	return s.at
+}
+
+// connection is what one connection, which may linger, contributes to its member's status.
+type connection struct {
+	status *memberStatus // its own or an inherited one; nil: none
+	joined int64         // nanoseconds since 1970
+	next   *connection   // of the same member
+}
+
+func (c *connection) hasOwn() bool { return c.status != nil && c.status.at >= inheritedBelow }
+
+// says reports whether the connection has set this JSON.
+func (c *connection) says(value []byte) bool {
+	return c.hasOwn() && (bytes.Equal(value, c.status.value) || c.status.value == nil && string(value) == "null")
+}
+
+// set applies a client's JSON. It outranks the member's status even if the clocks disagree.
+func (c *connection) set(value []byte, current memberStatus, now time.Time) {
 	if string(value) == "null" {
 		value = nil
 	}
-	if s.at != 0 && bytes.Equal(value, s.value) {
-		return false
-	}
-	*s = memberStatus{value, max(now.UnixNano(), s.at+1)}
-	return true
+	c.status = &memberStatus{value, max(now.UnixNano(), current.at+1, inheritedBelow)}
 }
 
 // merge takes the other status if it is newer. All nodes break a tie in the same way.
@@ -45,12 +71,67 @@ func (p *present) status() []byte {
 	return newest.value
 }
 
-// SetStatus replaces the member's status. JSON null clears it.
+// restate derives the status that this node reports for a member from its connections and, for
+// inheriting, from the member's status at other nodes. It reports whether that has changed.
+func (m *localMember) restate(elsewhere memberStatus) (news bool) {
+	newest := m.newestStatus()
+	var status memberStatus
+	if newest.merge(elsewhere); newest.at != 0 {
+		inherited := newest.inherited()
+		for c := m.connections; c != nil; c = c.next {
+			switch {
+			case c.hasOwn():
+			case newest.setAt() <= c.joined:
+				c.status = &inherited
+			default:
+				c.status = nil
+			}
+		}
+		status = m.newestStatus()
+	}
+	news = status.at != m.presence.status.at
+	m.presence.status = status
+	return news
+}
+
+func (m *localMember) newestStatus() (newest memberStatus) {
+	for c := m.connections; c != nil; c = c.next {
+		if c.status != nil {
+			newest.merge(*c.status)
+		}
+	}
+	return newest
+}
+
+func (m *localMember) unlink(c *connection) {
+	at := &m.connections
+	for *at != c {
+		at = &(*at).next
+	}
+	*at = c.next
+}
+
+// SetStatus replaces the member's status for as long as the connection remains. JSON null clears it.
 func (a *Attendance) SetStatus(status []byte) {
 	p := a.presence
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if a.member != nil && a.member.presence.status.set(status, time.Now()) {
-		p.changed(a.member)
+	if a.member == nil || status == nil {
+		return
 	}
+	if current := p.statusOf(a.member); !a.connection.says(status) || current.at != a.connection.status.at {
+		a.connection.set(status, current, time.Now())
+		if p.adopt(a.member) {
+			p.changed(a.member)
+		}
+	}
+}
+
+// statusOf returns a member's status as far as this node knows it. The caller holds mu.
+func (p *Presence) statusOf(m *localMember) memberStatus {
+	status := m.presence.status
+	for _, s := range p.sourcesOf(m) {
+		status.merge(s.status)
+	}
+	return status
 }
