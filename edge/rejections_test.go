@@ -12,25 +12,37 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
+// rejecting is a site with a user who may use only the topic "mine".
+type rejecting struct {
+	*site
+	user, forged, admin string
+}
+
+func newRejecting(t *testing.T) rejecting {
+	user := token(t, ann(map[string][]string{"mine": {"*"}}))
+	return rejecting{newGuarded(t, ""), user, user[:strings.LastIndexByte(user, '.')+1] + strings.Repeat("A", 43), token(t, ann(everything))}
+}
+
+func (s rejecting) list() (list protocol.RejectionList) {
+	s.get("/v1/rejections", bearer(s.admin)...).want(200).into(&list)
+	return list
+}
+
+func (s rejecting) wantNewest(summary, cause string) {
+	s.t.Helper()
+	r := s.list().Rejections[0]
+	if got := fmt.Sprint(r.Operation, " ", r.Transport, " ", r.Code, " ", r.Topic, " ", r.Sub, " ", r.Count); got != summary || !strings.Contains(r.Detail, cause) {
+		s.t.Errorf("got %s (%s), want %s (%s)", got, r.Detail, summary, cause)
+	}
+}
+
 func TestEveryTransportListsItsRejections(t *testing.T) {
-	s := newGuarded(t, "")
-	user, admin := token(t, ann(map[string][]string{"mine": {"*"}})), token(t, ann(everything))
-	forged := user[:strings.LastIndexByte(user, '.')+1] + strings.Repeat("A", 43)
-	list := func() (list protocol.RejectionList) {
-		s.get("/v1/rejections", bearer(admin)...).want(200).into(&list)
-		return list
-	}
-	want := func(summary, cause string) {
-		t.Helper()
-		r := list().Rejections[0]
-		if got := fmt.Sprint(r.Operation, " ", r.Transport, " ", r.Code, " ", r.Topic, " ", r.Sub, " ", r.Count); got != summary || !strings.Contains(r.Detail, cause) {
-			t.Errorf("got %s (%s), want %s (%s)", got, r.Detail, summary, cause)
-		}
-	}
+	s := newRejecting(t)
+	user, forged, want := s.user, s.forged, s.wantNewest
 	socket := s.dialAs("/v1/events", user, wire.SubprotocolJSON)
 	s.publishAs(user, "mine", "accepted")
 	s.get("/v1/rejections", bearer(user)...).want(403)
-	if got := list().Rejections; got == nil || len(got) > 0 {
+	if got := s.list().Rejections; got == nil || len(got) > 0 {
 		t.Fatalf("got %v, want an empty list", got)
 	}
 
@@ -74,12 +86,18 @@ func TestEveryTransportListsItsRejections(t *testing.T) {
 		}
 		want(fmt.Sprintf("publish http %s %s ann 4", code, topic), topic)
 	}
+}
 
+func TestRejectionsHoldNoCredentialsOrPayloads(t *testing.T) {
+	s := newRejecting(t)
+	user, admin := s.user, s.admin
+	s.dialJSON("/v1/events?member=mallory").wantClose(wire.CloseBadToken)
+	s.do(http.MethodPost, "/v1/events", `[{"topic":"mine","private":1},{"topic":"z","data":"private"}]`, bearer(user)...).want(207)
 	s.get("/v1/topics/mine/events?access_token=" + user).want(400)
 	s.get("/v1/topics/mine/events?after=private", bearer(user)...).want(400)
 	s.get("/v1/topics/"+user+"/events", bearer(user)...).want(403)
 	s.do(http.MethodPost, "/v1/topics/a/events", "x", append(bearer(admin), "If-Match", "private")...).want(400)
-	text, _ := json.Marshal(list())
+	text, _ := json.Marshal(s.list())
 	if i := slices.IndexFunc(append(strings.Split(user, "."), "private", "mallory"), func(secret string) bool { return strings.Contains(string(text), secret) }); i >= 0 {
 		t.Errorf("the list has secret %d: %s", i, text)
 	}
