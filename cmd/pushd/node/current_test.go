@@ -170,6 +170,20 @@ func TestANodeThatIsCutOffListsOnlyWhenAskedForItsStaleState(t *testing.T) {
 	}, "leader", "follower")
 }
 
+func TestANodeThatHasNotJoinedDoesNotBlameAnUpgrade(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.start(1)
+		req, _ := http.NewRequest(http.MethodDelete, s.node(1).ClientURL()+"/v1/revocations?sub=ann", nil)
+		resp, err := s.outsider().Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _ = resp.Body.Close(); resp.StatusCode != http.StatusServiceUnavailable {
+			t.Errorf("got %s, want 503", resp.Status)
+		}
+	})
+}
+
 // Older releases cannot read such an entry, although it stores nothing.
 func TestADuplicateWithASenderEndsRollback(t *testing.T) {
 	inSim(t, func(t *testing.T, s *sim) {

@@ -20,6 +20,7 @@
 //	catalogleader          what the catalog's leader does, beginning with its pass over the cluster
 //	askcatalog             how other nodes have it do something
 //	cataloglog             how the catalog view reaches the leader
+//	current                what lists require of the catalog
 //	divergence repair      replicas that lack retained events
 //	leadpartition membership  what a partition's leader does; how a group gets its wanted replicas
 //	absence leave          which nodes are away; what a node does that is removed
