@@ -1,5 +1,5 @@
 # make run     a throw-away node with the console
-# make example APP=chat, stream, dashboard or webhooks: an example application on three temporary nodes
+# make example APP=board, chat, stream, dashboard or webhooks: an example application on three temporary nodes
 # make install copies pushd and pushctl to PREFIX (/usr/local), with completion and a manual page
 # make release static binaries for Linux and macOS and the npm tarball below dist/, with checksums; two runs give the same bytes
 # make check   quick tests, for use after every edit: no real processes
