@@ -251,11 +251,12 @@ func (b *Broker) replica(id uint16) *replica.Replica {
 	return b.partitions[id]
 }
 
-// local returns the replica on this node that readers are served from, nil if there is none or it has not caught up.
+// local returns the replica on this node that readers are served from, nil if there is none, if it has not caught up, or if
+// it has removed events ahead of its log.
 func (b *Broker) local(id uint16) *replica.Replica {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if here := b.batchers[id]; here != nil && here.log.Current() {
+	if here := b.batchers[id]; here != nil && here.log.Current() && (!here.partition.IsAhead() || here.log.IsLeader()) {
 		return here.partition
 	}
 	return nil

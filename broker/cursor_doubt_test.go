@@ -49,7 +49,7 @@ func resumeAfterUnloggedRemoval(t *testing.T, cause string) {
 		f.publish(data[:1], data)
 	}
 	if cause == "full disk" {
-		f.p.RemoveUpTo("a", 5)
+		f.p.Follow([]string{"a"}, []uint64{5}, nil)
 	} else {
 		f.put(protocol.Policy{Pattern: "a", MaxEvents: 1})
 		time.Sleep(time.Second)
@@ -92,7 +92,7 @@ func TestUnloggedRemovalsAreStoredOnlyAfterTheUpgrade(t *testing.T) {
 	f := newFixture(t, 1)
 	f.publishEach([]string{"a"}, "1", "2")
 	p := f.ensureReplica(0)
-	p.RemoveUpTo("a", 1)
+	p.Follow([]string{"a"}, []uint64{1}, nil)
 	for _, upgraded := range []bool{false, true} {
 		f.options.Applications = func() bool { return upgraded }
 		if snapOf(t, p); HasApplicationFormat(f.Broker) != upgraded {

@@ -3,11 +3,16 @@ package broker
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -74,7 +79,7 @@ func TestAPurgeInAnIdlePartitionKeepsTheGap(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		f.wantPage(cursor, 10, []string{"job.*"}, "gap job.1 3-5 expired")
 		f.forget("job.1")
-		f.wantPage(cursor, 10, []string{"job.*"}, "gap job.1 1-5 expired")
+		f.wantPage(cursor, 10, []string{"job.*"}, "gap job.1 3-5 expired")
 		f.wantPage("earliest", 10, []string{"job.*"})
 	})
 }
@@ -94,4 +99,70 @@ func TestAFeedServesNoCursorWhoseStartApplies(t *testing.T) {
 		}
 		f.wantPage(cursor, 1, []string{"p.*"})
 	})
+}
+
+func TestACursorThatASplitMakesTooLongIsAcceptedInAMixedCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n = 60
+		f, selectors := newFixture(t, 1), []string{"live.*"}
+		f.options.Protocol = func() uint8 { return 6 }
+		f.publish("live.a", "history")
+		for _, last := range []string{"a", "b"} {
+			for i := range n {
+				f.publish(fmt.Sprint("p", i, ".", last), fmt.Sprint(last, i))
+			}
+		}
+		cursor := f.want(f.subscribe("latest", selectors...))
+		for i := n - 1; i >= 0; i-- {
+			selectors = append(selectors, fmt.Sprint("p", i, ".*"))
+			cursor = f.wantPage(cursor, 1, selectors, fmt.Sprint("a", i))
+		}
+		f.splitTo(32)
+		got, _ := f.poll(cursor, 1, selectors...)
+		for i := range n {
+			if !slices.Contains(got, fmt.Sprint("b", i)) || slices.Contains(got, "history") {
+				t.Fatalf("got %q, want b%d and nothing from before the start of live.*", got, i)
+			}
+		}
+	})
+}
+
+func TestAFollowerThatLacksASnapshotsSegmentWaitsForItsLeadersPoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, follower := newViewFixture(t, true), newIsolatedFollower(t)
+		leader.add("a", 3)
+		leader.cutSegment()
+		leader.add("a", 1)
+		state, received := sentBy(t, leader.p)
+		leader.put(protocol.Policy{Pattern: "a", MaxEvents: 1})
+		segment.Remove(filepath.Join(received, segment.Name(1))) // as retention does while the snapshot is sent
+		follower.check(follower.p.Restore(state, received))
+		if follower.local(0) != nil {
+			t.Error("the follower serves before it knows the leader's point")
+		}
+		_, point, _ := leader.p.RemovedUpTo(nil)
+		if follower.p.Follow(nil, nil, &point); follower.local(0) != nil {
+			t.Error("the follower serves before it has the policy that removed the events")
+		}
+		if follower.replay(leader); follower.local(0) == nil || int64(topicOf(follower.p, "a").RemovedAt) < point.Moment {
+			t.Errorf("at the leader's point: got the stamp %d, want to serve with at least %d", topicOf(follower.p, "a").RemovedAt, point.Moment)
+		}
+	})
+}
+
+func TestAnEvictedTombstoneKeepsItsStampInAnIdlePartition(t *testing.T) {
+	const n = topics.MaxTombstones + 1
+	f := newSteppedFixture(t)
+	f.logPolicy(shortJobs)
+	f.store(1, 1, "job.first%d")
+	f.store(n, n, "job.%d")
+	cursor := f.subscribe("earliest", "job.*").Cursor()
+	f.now = f.now.Add(time.Minute)
+	f.p.Apply(0, command.EncodeForget(f.now.UnixNano(), nil))
+	f.pass(0)
+	f.forgetUnused(f.p, f.now.Add(replica.ForgetEmpty))
+	if got, _ := drain(t, f.subscribe(cursor, "job.*"), 1000); !slices.Contains(got, "gap job.* 0-0 epoch_changed") {
+		t.Errorf("got %d gaps, want one for the topics without a tombstone among them", len(got))
+	}
+	f.wantAtOnce(f.subscribe("earliest", "job.*"))
 }

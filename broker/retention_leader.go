@@ -105,7 +105,7 @@ func (k Retention) beforeProposal(ctx context.Context, here *batcher) error {
 	return err
 }
 
-// run renews the lease, updates the logs that this node leads, and sweeps held replicas, until the broker closes.
+// run renews the lease, updates the logs that this node leads, and sweeps the logs without policies, until the broker closes.
 func (k Retention) run() {
 	view := k.b.options.Catalog
 	for Pause(k.b.running, untilTrim()) {
@@ -135,8 +135,9 @@ func (k Retention) maintain(here *batcher) {
 	if p := here.partition; here.log.Current() { // a replay may still reach logged policies
 		p.Sweep(ctx, k.b.options.Catalog)
 	} else if here.log.Writable() != nil {
-		k.followRemovals(ctx, p)
+		k.followRemovals(ctx, p, p.NextTopics())
 	}
+	k.followRemovals(ctx, here.partition, nil)
 }
 
 // mayLog reports whether every replica of a partition can read policies in its log.

@@ -23,6 +23,7 @@ const (
 	PusherApps                       // calls about Pusher connections
 	Splits                           // partition splits
 	Moments                          // removals and starts are ordered by the log, not by clocks
+	PackedCursors                    // cursors of version 5
 )
 
 // Newest is the peer protocol version of this build.
@@ -50,7 +51,8 @@ var since = [...]uint8{
 	PusherApps:     6,
 	Splits:         6,
 
-	Moments: 7,
+	Moments:       7,
+	PackedCursors: 7,
 }
 
 // In reports whether a peer protocol version has the feature.

@@ -29,6 +29,7 @@ type Cursor struct {
 	Last    uint32  // with At: the subscriber also gets this many earlier events of each topic
 	Exempt  MarkSet // selectors to which the Last of a partition cursor does not apply
 	Removed []RemovedMark
+	Packed  bool // with Wide: compress the text, as version 5, which nodes before protocol 7 cannot read
 }
 
 // CursorAt returns the cursor of a reader that has no position yet. It begins with the
@@ -81,7 +82,7 @@ type PartitionCursor struct {
 	Partition uint16
 	Position  uint64 // events of the partition up to and including this one are delivered
 	Marks     uint32 // bit i: it is the place of Marks[i]; 0: of all. For a wide cursor, use SetMarks and IsFor
-	// Began is the end of the partition when the reader started, and Since the time, in nanoseconds since 1970. Up to
+	// Began is the end of the partition when the reader started, and Since its moment, or a time. Up to
 	// Began, events that were gone by then are not reported as gaps. 0: the reader has passed it.
 	Began, Since uint64
 	Last         uint32 // up to Began, the reader gets only so many events of each topic; 0: all
@@ -94,6 +95,7 @@ const (
 	cursorBegan     = 2 // like version 1, with Began, Since and Last in each partition cursor
 	cursorAt        = 3 // has At instead of partition cursors
 	cursorWide      = 4 // see cursor_wide.go
+	cursorPacked    = 5 // see cursor_packed.go
 	minCursorBytes  = 3 + saltBytes
 	cursorOrigin    = 0x40 // bit of the version: the origin follows
 	cursorSet       = 0xff // in place of the number of marks: Set is used
@@ -138,6 +140,7 @@ func (c *Cursor) Append(dst []byte, salt Salt) []byte {
 	} else {
 		b = append(b, version)
 	}
+	body := len(b)
 	if c.Marks == nil {
 		b = append(b, cursorSet)
 		b = binary.LittleEndian.AppendUint64(b, c.Set)
@@ -148,6 +151,9 @@ func (c *Cursor) Append(dst []byte, salt Salt) []byte {
 				byte(m.Fingerprint>>24), byte(m.Fingerprint>>32), byte(m.Fingerprint>>40))
 			b = binary.AppendUvarint(b, m.Offset)
 		}
+	}
+	if version == cursorPacked {
+		return encodeTail(salt.appendSignature(packTail(c.appendWide(b), body), start), start)
 	}
 	if version == cursorWide {
 		return encodeTail(salt.appendSignature(c.appendWide(b), start), start)
@@ -170,7 +176,7 @@ func (c *Cursor) Append(dst []byte, salt Salt) []byte {
 // version returns the shortest encoding that has all fields in use.
 func (c *Cursor) version() byte {
 	if c.Wide {
-		return cursorWide
+		return cursorWide + Bit(c.Packed)
 	}
 	if c.At != 0 {
 		return cursorAt
@@ -212,7 +218,7 @@ func ParseCursor(text string, salt Salt) (Cursor, error) {
 	}
 	version, _, body := splitCursor(b)
 	if !knownCursor(version) {
-		return Cursor{}, protocol.BadCursor.Errorf("the cursor %s is of version %d, this node knows version %d", protocol.Quote(text), version, cursorWide)
+		return Cursor{}, protocol.BadCursor.Errorf("the cursor %s is of version %d, this node knows version %d", protocol.Quote(text), version, cursorPacked)
 	}
 	c, ok := parseCursorBody(version, body)
 	if !ok {
@@ -268,7 +274,7 @@ func (c *Cursor) Covers(selectors []protocol.Selector, salt Salt) []bool {
 	return covered
 }
 
-func knownCursor(version byte) bool { return version >= cursorVersion && version <= cursorWide }
+func knownCursor(version byte) bool { return version >= cursorVersion && version <= cursorPacked }
 
 // CursorIsFor reports whether this cluster has issued the cursor for exactly these
 // selectors, which must not repeat.
@@ -281,6 +287,9 @@ func CursorIsFor(text string, selectors []protocol.Selector, salt Salt) bool {
 }
 
 func parseCursorBody(version byte, b []byte) (c Cursor, ok bool) {
+	if version == cursorPacked {
+		return parsePacked(b)
+	}
 	n := b[0]
 	b = b[1:]
 	if n == cursorSet {

@@ -11,7 +11,7 @@ import (
 // Version 4 of a cursor has up to 128 marks. These fields follow them, all numbers as varints:
 //
 //	exempt set | At | Last, if At is not 0; otherwise a group per partition, then removed marks
-//	removed:  1024 | fingerprint | partition | position | set of patterns
+//	removed:  1024 | fingerprint | partition | position | set of patterns; or 1025 | the same | Began | Since
 //	group:    partition | number of positions | positions
 //	position: distance from the group's previous position | tag | members? | limits?
 //	limits:   Began - position | Since - previous Since | Last?
@@ -88,9 +88,9 @@ func (c *Cursor) parseWide(b []byte) bool {
 	}
 	var codec positionCodec
 	for len(r.Rest()) > 0 {
-		p := PartitionCursor{Partition: uint16(readAtMost(r, removedGroup))}
-		if p.Partition == removedGroup {
-			c.Removed = append(c.Removed, readRemovedMark(r))
+		p := PartitionCursor{Partition: uint16(readAtMost(r, startedGroup))}
+		if p.Partition >= removedGroup {
+			c.Removed = append(c.Removed, readRemovedMark(r, p.Partition == startedGroup))
 			continue
 		}
 		for range r.Count(protocol.MaxCursorText, 2) {

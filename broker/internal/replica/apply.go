@@ -39,12 +39,16 @@ func (p *Replica) Apply(index uint64, entry []byte) any {
 		return ErrFrozen
 	}
 	thawed := p.applySplit(&c)
+	if c.Kind == command.LoseQuorum { // before the time advances: a lost entry may have raised max_age
+		p.policies.suspend()
+	}
 	if c.Kind != command.Restore {
 		p.time = max(p.time, c.Time)
 	}
 	result := p.applyCommand(&c)
 	p.erasure.applied(p, c.Kind, result)
 	p.collectReached()
+	p.releaseHold()
 	p.mu.Unlock()
 	if err := p.flush(); err != nil {
 		p.fail(err)
@@ -83,7 +87,6 @@ func (p *Replica) applyCommand(c *command.Command) any {
 	case command.CompareChecksum:
 		p.compareChecksum(c.Checksum)
 	case command.LoseQuorum:
-		p.policies.suspend()
 		p.continueWithoutQuorum(c.Leap)
 	case command.SetPolicies:
 		p.policies.apply(&c.Policies)
@@ -240,7 +243,8 @@ func (p *Replica) delete(name string) error {
 		return protocol.NoSuchTopic.Errorf("there is no topic %s", name)
 	}
 	past := t.EnsurePast()
-	past.Epochs = t.EndedEpochs(p.position+1, protocol.GapDeleted)
+	p.policies.enforce(t)
+	past.Epochs = t.EndedEpochs(t.EmptiedAt(p.position+1), protocol.GapDeleted)
 	p.releaseAll(t)
 	p.store(t, &protocol.Event{Topic: name, Epoch: t.Epoch, Time: p.time})
 	past.Deleted, t.First, t.Bytes, past.Ended = p.position, t.Last+1, 0, false

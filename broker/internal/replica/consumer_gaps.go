@@ -31,7 +31,7 @@ func (p *Replica) DeferredUpTo(after, upTo uint64, match func(topic string) bool
 // Complete takes the gaps of a read that has reached a position. It adds those that may begin by then, and leaves out
 // the offsets that it has added to earlier reads. selectors and match are those of the read.
 func (e *EarlyGaps) Complete(p *Replica, selectors []protocol.Selector, match func(topic string) bool, gaps []protocol.Gap, reached uint64) (list []protocol.Gap) {
-	early, pending := e.find(p, Query{After: reached, Selectors: selectors, Scope: matchFunc(match)})
+	early, pending := e.find(p, Query{After: reached, Selectors: selectors, Scope: matchFunc(match), consumer: true})
 	for i, g := range append(gaps, asGaps(early)...) {
 		key := topicEpoch{g.Topic, g.Epoch}
 		if last, ok := e.reported[key]; ok && g.To > 0 {

@@ -23,7 +23,7 @@ type Deferral struct {
 const FirstReplicaID = 1 << 45
 
 // unloggedRemovals tracks the removals that do not follow from the entries that a replica has applied: those of sweeps,
-// and those copied from the leader. No other replica can be sure that it has made them.
+// and those copied from a leader before protocol 7. No other replica can be sure that it has made them.
 type unloggedRemovals struct {
 	id     uint64 // identifies the replica until its state is replaced
 	upTo   uint64 // position of the last removed event
@@ -55,7 +55,7 @@ func (d Deferral) Union(other Deferral) Deferral {
 func (p *Replica) deferralOf(t *topics.Topic, q *Query, upTo uint64) (d Deferral) {
 	add := func(epoch, newest uint64, forgotten bool) {
 		next := Deferral{Until: newest, Entry: p.entry}
-		if p.policies.held() || q.After < p.policies.unlogged.upTo {
+		if p.policies.isSwept() || q.After < p.policies.unlogged.upTo {
 			next.Entry = p.policies.unlogged.id
 		}
 		if !forgotten {
@@ -86,29 +86,18 @@ func (d Deferral) isKnownTo(p *Replica, position uint64) bool {
 	return p.entry >= d.Entry || d.Entry == p.policies.unlogged.id || p.lostQuorum > position
 }
 
-// Lacks reports whether the replica has yet to apply the log entry of a deferral that a cursor at a position carries.
-func (p *Replica) Lacks(d Deferral, position uint64) bool {
-	if d.Entry == 0 || d.Entry >= FirstReplicaID {
+// Lacks reports whether the replica has yet to apply the log entry of a cursor's deferral, or to reach its start.
+func (p *Replica) Lacks(d Deferral, start Start) bool {
+	if d.Entry == 0 && start.Began == 0 {
 		return false
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return !d.isKnownTo(p, position)
+	return d.Entry < FirstReplicaID && p.entry < d.Entry || p.lacksStart(start)
 }
 
-// expire completes the removals that a replica otherwise leaves to the background, so that it retains no event that the
-// subscriber has passed as lost. It can block.
-func (d Deferral) expire(p *Replica) {
-	if d.Any() {
-		p.Settle()
-	}
-}
-
-// Append writes a deferral, if there is one, at the end of a message. Nodes before protocol 6 ignore it.
+// Append writes a deferral after the older fields of a message. Nodes before protocol 6 ignore it.
 func (d Deferral) Append(dst []byte) []byte {
-	if !d.Any() {
-		return dst
-	}
 	if dst = wire.AppendUvarints(dst, d.Until, d.Unindexed, d.Entry); d.Doubted {
 		return append(dst, 1)
 	}

@@ -1,6 +1,6 @@
 // Package replica is one partition on this node: the state machine of its log, with the segments, the topic table and
-// the retention policies. It knows nothing of subscriptions, peers or leadership. DESIGN.md explains the formats, gaps
-// and retention.
+// the retention policies. It knows nothing of subscriptions, peers or leadership. DESIGN.md explains the formats and
+// retention, and that of package broker the rules for gaps.
 //
 // # Invariants
 //
@@ -11,7 +11,7 @@
 // # From file to file
 //
 //	apply.go        an entry becomes events: topic, offset, position, bytes; wait.go wakes who waits for them
-//	start.go        where a subscriber begins
+//	start.go        where a subscriber begins; moment.go orders that with removals
 //	read.go         a [Query] is planned under the lock (select.go, gaps.go) and loaded without it
 //	retention*.go   which events are removed, and when; forget.go purges empty topics
 //	reclaim.go      compaction and erasure free the disk; repair.go and scrub.go fix damage

@@ -24,9 +24,9 @@ func (p *Replica) forget(list []command.UnusedTopic) {
 		if t == nil || t.Epoch != u.Epoch || t.LastPosition != u.LastPosition {
 			continue // it was used in the meantime
 		}
-		if t.Exists() && t.Events() > 0 {
-			p.releaseAll(t) // retention has not come to them on this replica
-			t.RemovedAt = topics.Removal(max(p.now().UnixNano(), p.time))
+		if p.policies.enforce(t); t.Exists() && t.Events() > 0 { // this replica keeps more than its leader
+			p.releaseAll(t)
+			t.First, t.RemovedAt = t.Last+1, p.stamper(p.now().UnixNano()).entry()
 		}
 		tombstone := topics.TombstoneOf(t, p.position)
 		gone[t.Name] = true
@@ -35,6 +35,7 @@ func (p *Replica) forget(list []command.UnusedTopic) {
 		p.recentLosses.Since = max(p.recentLosses.Since, tombstone.LostUpTo()) // those are of topics in the table only
 		if evicted := p.tombstones.Add(tombstone); evicted != nil {
 			p.forgotten, p.forgottenAt = max(p.forgotten, evicted.LostUpTo()), p.position
+			p.forgottenStamp = max(p.forgottenStamp, evicted.Stamp())
 		}
 	}
 	p.deletedTopics = slices.DeleteFunc(p.deletedTopics, func(name string) bool { return gone[name] })

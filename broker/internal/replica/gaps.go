@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -49,6 +51,9 @@ func (p *Replica) forgottenGaps(q *Query, upTo uint64) (gaps []Gap) {
 	}
 	add := func(name string) {
 		g := Gap{Topic: name, Reason: protocol.GapEpochChanged, At: q.After + 1, Until: p.forgotten, Ended: p.forgottenAt}
+		if q.Oldest.Began <= p.forgottenAt { // a start at a later position follows all those removals
+			g.Lost = p.forgottenStamp
+		}
 		if t := p.known(name); t != nil && t.FirstPosition() > 0 {
 			g.Epoch, g.Until = t.Epoch, min(g.Until, t.FirstPosition()-1)
 		}
@@ -71,6 +76,9 @@ func (p *Replica) gapsOfTopic(t *topics.Topic, q *Query, upTo uint64) (gaps []Ga
 		g.Topic = t.Name
 		last := g.To
 		if p.clip(t, q, upTo, newest, unindexed, &g) {
+			if unindexed >= newest && t.Slot == segment.NoSlot {
+				p.narrowPurged(q, &g)
+			}
 			if g.Over = g.Ended != 0 && g.To == last && g.Until == newest; g.Ended == 0 {
 				g.Epoch = p.epochOf(t)
 			}
@@ -94,9 +102,37 @@ func (p *Replica) gapsOfTopic(t *topics.Topic, q *Query, upTo uint64) (gaps []Ga
 	}
 	if t.Exists() {
 		add(Gap{Epoch: t.Epoch, To: t.First - 1, Reason: protocol.GapExpired, Lost: t.RemovedAt}, t.RemovedUpTo, p.unindexedFor(q))
+	} else if at := t.Deleted(); q.Deletions && q.After < at && at <= upTo {
+		gaps = append(gaps, p.deletionNotice(t)...)
 	}
 	return gaps
 }
+
+// deletionNotice returns a gap without offsets for a topic's deletion, unless a read still finds its record.
+func (p *Replica) deletionNotice(t *topics.Topic) []Gap {
+	at, epoch := t.Deleted(), t.Epoch
+	if t.Slot == segment.NoSlot { // a tombstone, of a deleted or an expired topic
+		epochs := t.DeletedEpochs()
+		if len(epochs) == 0 || epochs[len(epochs)-1].Reason != protocol.GapDeleted {
+			return nil
+		}
+		epoch = epochs[len(epochs)-1].Epoch
+	} else if _, _, found := p.findRecord(at); found {
+		return nil
+	}
+	return []Gap{{Topic: t.Name, Epoch: max(epoch, p.lostQuorum), Reason: protocol.GapDeleted, At: at, Until: at, Ended: at}}
+}
+
+// narrowPurged raises the first offset of a purged topic's gap. A subscriber without a deferral has missed nothing up to
+// its position, and so at most one event per later position.
+func (p *Replica) narrowPurged(q *Query, g *Gap) {
+	if q.Selectors != nil && !q.consumer && !q.Owed.Any() && q.After >= g.Epoch && p.has(internode.Moments) {
+		g.From = max(g.From, g.To+1-min(g.To, g.Until-q.After))
+	}
+}
+
+// IsDeletionNotice reports whether the gap stands for a deletion, not for lost events.
+func (g *Gap) IsDeletionNotice() bool { return g.To == 0 && g.Reason == protocol.GapDeleted }
 
 // clip cuts a gap down to the part between the reader's position and UpTo. At first, g covers all lost events of an
 // epoch: offsets 1 to g.to. newest is the position of the last one. clip returns false if nothing is left.

@@ -16,12 +16,15 @@ func (p *Replica) Tend(now time.Time) {
 }
 
 // Settle completes the removals that the log has made due.
-func (p *Replica) Settle() { p.policies.trim(p.now(), p.LogTime()) }
+func (p *Replica) Settle() {
+	for !p.policies.trim(p.now(), p.LogTime()) {
+	}
+}
 
 // FinishEnforcing completes the removals that changes of policies have left to the background.
 func (p *Replica) FinishEnforcing() { p.policies.finish() }
 
-// Sweep applies the catalog's policies if retention is held, once the catalog's quorum has confirmed them.
+// Sweep applies the catalog's policies if the log has never had any, once the catalog's quorum has confirmed them.
 func (p *Replica) Sweep(ctx context.Context, view *catalog.View) { p.policies.sweep(ctx, view) }
 
 // evictOld drops events from memory that are on file and older than a time, in nanoseconds since 1970.

@@ -18,10 +18,10 @@ type lastFilter struct {
 
 // newLastFilter returns the filter for a query, nil if it needs none.
 func newLastFilter(q *Query) *lastFilter {
-	if q.Start.Last == 0 || q.After >= q.Start.Began {
+	if q.Last.Last == 0 || q.After >= q.Last.Began {
 		return nil
 	}
-	return &lastFilter{began: q.Start.Began, n: uint64(q.Start.Last), applies: q.Scope.Limits, first: map[*topics.Topic]uint64{}}
+	return &lastFilter{began: q.Last.Began, n: uint64(q.Last.Last), applies: q.Scope.Limits, first: map[*topics.Topic]uint64{}}
 }
 
 // skips reports whether the subscriber did not ask for the record at a position. f may be nil.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"math"
 	"os"
 	"slices"
 
@@ -21,8 +22,11 @@ type Query struct {
 	Topic     string              // the only topic; "" if there are several, or patterns
 	Selectors []protocol.Selector // nil: any topic that the scope covers
 	Scope     Scope
-	Start     Start
-	Owed      Deferral // from earlier reads
+	// The starts that still apply. A replica may leave out the gaps that Oldest hides, and must have reached Newest.
+	Oldest, Newest Start
+	Last           Start    // the start at -N, if there is one
+	Deletions      bool     // a deletion whose record is gone is a gap without offsets
+	Owed           Deferral // from earlier reads
 
 	consumer bool // a lost quorum is a gap per topic, not per selector
 }
@@ -45,6 +49,7 @@ type Result struct {
 	UpTo    uint64   // the reader has read everything up to here after these records and gaps
 	End     bool     // nothing more is there now
 	Owed    Deferral // applies to every cursor within the result
+	Entry   uint64   // the log index by which a replica knows of the gaps; 0 if there are none
 }
 
 // readPlan is a result with some records still to be read from files.
@@ -64,14 +69,17 @@ type plannedRecord struct {
 
 // Read answers a query.
 func (p *Replica) Read(q *Query) (Result, error) {
-	q.Owed.expire(p)
+	if !p.isSettled(q) {
+		p.Settle()
+	}
 	return p.readPlanned(func() readPlan { return p.plan(q) })
 }
 
-// ReadCached is [Replica.Read] for a caller that must not block. It reports onDisk instead of reading a file.
+// ReadCached is [Replica.Read] for a caller that must not block. It reports onDisk instead of reading a file or
+// waiting for retention.
 func (p *Replica) ReadCached(q *Query) (got Result, onDisk bool, err error) {
-	if q.Owed.Any() {
-		return got, true, nil // see [deferral.expire]
+	if !p.isSettled(q) {
+		return got, true, nil
 	}
 	got, err = p.readPlanned(func() readPlan {
 		plan := p.plan(q)
@@ -103,8 +111,25 @@ func (p *Replica) readPlanned(plan func() readPlan) (Result, error) {
 	}
 }
 
-// plan finds a query's records by the index. p.mu is held.
-func (p *Replica) plan(q *Query) readPlan {
+// plan finds a query's records and gaps. p.mu is held.
+func (p *Replica) plan(query *Query) readPlan {
+	q := *query
+	ordered := p.orderStart(&q)
+	plan := p.planRecords(&q)
+	for i := range plan.Gaps {
+		switch g := &plan.Gaps[i]; {
+		case g.Lost > 0 && !ordered:
+			g.Lost = topics.Unordered
+		case g.Lost > 0 && q.Oldest.Since == math.MaxUint64:
+			g.Lost = 0
+		}
+		plan.Entry = p.entry
+	}
+	return plan
+}
+
+// planRecords searches the index. p.mu is held.
+func (p *Replica) planRecords(q *Query) readPlan {
 	plan := readPlan{epoch: p.lostQuorum}
 	if !q.Owed.isKnownTo(p, q.After) {
 		plan.Owed = Deferral{Until: q.Owed.Until, Doubted: true}
@@ -222,8 +247,8 @@ func (p *Replica) load(plan *readPlan) (again bool, err error) {
 // Cached reports whether the first record of the answer to a query is in memory, and so all after it. A query that needs
 // a scan of the index does not count: the first record that matches could be far away.
 func (p *Replica) Cached(q *Query) bool {
-	if q.Owed.Any() {
-		return false // see [deferral.expire]
+	if !p.isSettled(q) {
+		return false
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()

@@ -44,6 +44,7 @@ type Replica struct {
 	removals  removals // for consumers; has its own lock
 	policies  *replicaPolicies
 	lineage   atomic.Pointer[lineage] // never nil; changes under mu
+	hold      atomic.Pointer[hold]    // nil unless the replica is ahead of its log; changes under mu
 
 	// files is held while files are removed, written or renamed, so that housekeeping does not touch the files of an
 	// incoming snapshot. It is taken before mu.
@@ -72,6 +73,7 @@ type Replica struct {
 	waiters     []waiter
 	sources     []*feedSource // of streams to nodes without a replica; replaced, never changed
 
+	latestStamp  topics.Removal // in a state that was just decoded
 	recentLosses topics.Losses
 	repairs      struct { // damaged records, by position
 		running map[uint64]struct{}

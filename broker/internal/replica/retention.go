@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -55,8 +56,8 @@ func (p *Replica) trimTopic(t *topics.Topic, before uint64, now int64) {
 		exemptEvents, exemptBytes = p.policies.unconfirmed(t, now == 0)
 	}
 	for exceeds(t, limits, exemptEvents, exemptBytes) {
-		when := p.removalTime(limits, now) // computed only here, since few events push another one out
 		w, ok := p.oldestRecord(t, before)
+		when := p.stampExcess(w, limits, now)
 		if !ok {
 			t.First, t.Bytes, t.RemovedUpTo, t.RemovedAt = t.Last+1, 0, t.LastPosition, when // all records are gone
 			p.noteLoss(t, t.RemovedUpTo)
@@ -72,17 +73,19 @@ func exceeds(t *topics.Topic, l *catalog.Limits, exemptEvents, exemptBytes uint6
 	return t.Exists() && (events > l.Events || bytes > l.Bytes && events > 1)
 }
 
-// removalTime returns the moment at which limits removed an event. Usually that is the current position of the log. But
-// a replica may apply an entry late, or again, when newer limits hold. Readers that began after that entry could still
-// read the events that it now removes. So then the moment is the present time of this replica.
-func (p *Replica) removalTime(l *catalog.Limits, now int64) topics.Removal {
-	if now == 0 && p.time >= l.Since {
+// stampExcess returns the stamp of a record that limits remove by count or size. now is as for trimTopic.
+func (p *Replica) stampExcess(w segment.Span, l *catalog.Limits, now int64) topics.Removal {
+	active := p.policies.logged.Load().active
+	if active && (p.aging.due < p.time || p.policies.inPass) {
+		if s, i, ok := p.findRecord(w.Position); ok && s.Time(i)+int64(l.Age) < p.time {
+			return p.stamper(p.now().UnixNano()).expiry(s.Time(i) + int64(l.Age)) // it had expired before
+		}
+	}
+	// Without logged policies, a replica may apply an entry late, or again, under newer limits.
+	if now == 0 && (active || p.time >= l.Since) {
 		return topics.RemovalBy(p.position)
 	}
-	if now == 0 {
-		now = p.now().UnixNano()
-	}
-	return topics.Removal(max(now, p.time))
+	return p.stamper(cmp.Or(now, p.now().UnixNano())).entry()
 }
 
 // oldestRecord returns a topic's oldest retained record. before is the position of its last event but one, if known: of
@@ -118,7 +121,7 @@ func (p *Replica) releaseAll(t *topics.Topic) {
 }
 
 // trimAll applies every topic's policy and removes the segments of which nothing is retained. Age is measured by
-// LogTime. now is stored as the time of removal.
+// LogTime. now is the replica's clock.
 func (p *Replica) trimAll(now, logTime time.Time) {
 	p.policies.trim(now, logTime)
 	p.packTopics(now)
@@ -139,6 +142,7 @@ func (p *Replica) trimChanged(now int64) {
 	end := p.position
 	for slot := range p.topics.Used {
 		if t := p.topics.Loaded(slot); t != nil && t.Exists() {
+			p.policies.catchUp(t)
 			p.trimTopic(t, 0, now)
 			p.aging.include(t, end)
 		}
@@ -189,7 +193,7 @@ func (p *Replica) trimAge(age, logTime, now int64) (more bool) {
 	if !p.aging.begun {
 		return false // another state was restored, or the policies changed
 	}
-	position, looked := p.aging.position(age), 0
+	position, looked, stamp := p.aging.position(age), 0, p.stamper(now)
 	hasAge := func(t *topics.Topic) bool { return t.Events() > 0 && int64(p.limitsOf(t).Age) == age }
 	for _, s := range p.segments[p.segmentOf(position+1):] {
 		topicOf := p.topics.Matching(s.Index, hasAge)
@@ -200,8 +204,10 @@ func (p *Replica) trimAge(age, logTime, now int64) (more bool) {
 				return false
 			}
 			position = s.Position(i)
-			if t := topicOf(i); t != nil && t.Retains(position) {
-				p.removeOldest(t, s.Span(i), topics.Removal(max(now, p.time)))
+			if t := topicOf(i); t != nil {
+				if p.policies.catchUp(t); t.Retains(position) { // what a policy made due has that entry's stamp
+					p.removeOldest(t, s.Span(i), stamp.expiry(s.Time(i)+age))
+				}
 			}
 			if looked++; looked == trimChunk {
 				p.aging.positions[age] = position

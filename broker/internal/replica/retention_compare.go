@@ -36,7 +36,7 @@ func (p *Replica) HasApplied(entry, sequence uint64) bool {
 
 // CountBefore enforces the policies, and counts the retained events before the first offsets of another replica's topics.
 func (p *Replica) CountBefore(theirs []topics.Topic) (events uint64, err error) {
-	r, now := p.policies, p.now().UnixNano()
+	r := p.policies
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r.held() {
@@ -44,7 +44,7 @@ func (p *Replica) CountBefore(theirs []topics.Topic) (events uint64, err error) 
 	}
 	for _, other := range theirs {
 		if t := p.topics.Lookup(other.Name); t != nil && t.Exists() && t.Epoch == other.Epoch && t.First < other.First {
-			r.enforce(t, now)
+			r.enforce(t)
 			events += other.First - min(t.First, other.First)
 		}
 	}

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
 )
@@ -13,7 +15,6 @@ func (p *Replica) NextTopics() (names []string) {
 	r := p.policies
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r.unlogged.note(p.lostUpTo) // the disk may have been full before a restart
 	for end := min(r.nextSlot+MaxRemovedTopics, p.topics.Used); r.nextSlot < end; r.nextSlot++ {
 		if t := p.topics.Loaded(r.nextSlot); t != nil && t.Exists() && t.Events() > 0 {
 			names = append(names, t.Name)
@@ -25,27 +26,9 @@ func (p *Replica) NextTopics() (names []string) {
 	return names
 }
 
-// RemoveUpTo removes a topic's events up to a position, ahead of the log.
-func (p *Replica) RemoveUpTo(name string, upTo uint64) {
-	r, now := p.policies, p.now().UnixNano()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	t := p.topics.Find(name)
-	if t == nil || !t.Exists() || upTo <= t.RetainedAfter() {
-		return
-	}
-	p.eachOf(t, t.RetainedAfter(), func(s *segment.Segment, i int) bool {
-		gone := s.Position(i) <= upTo
-		if gone {
-			r.unlogged.note(s.Position(i))
-			p.removeOldest(t, s.Span(i), topics.Removal(max(now, p.time)))
-		}
-		return gone
-	})
-}
-
-// RemovedUpTo returns for each topic the position up to which it retains nothing. ok is false if the replica is closed.
-func (p *Replica) RemovedUpTo(names []string) (positions []uint64, ok bool) {
+// RemovedUpTo returns for each topic the position up to which it retains nothing, and the point by which that was due.
+// ok is false if the replica is closed.
+func (p *Replica) RemovedUpTo(names []string) (positions []uint64, at Point, ok bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	for _, name := range names {
@@ -55,5 +38,75 @@ func (p *Replica) RemovedUpTo(names []string) (positions []uint64, ok bool) {
 		}
 		positions = append(positions, upTo)
 	}
-	return positions, !p.closed
+	return positions, p.point(), !p.closed
+}
+
+// hold keeps a replica from serving subscribers while it has removed events for entries that it has yet to apply. It
+// would report gaps whose events another replica still delivers.
+type hold struct {
+	until   *Point   // the leader's, which has those entries; nil until it was asked
+	unknown []string // topics whose last removal gets that point as its stamp
+}
+
+// IsAhead reports whether the replica has removed events ahead of its log, and so must not serve subscribers.
+func (p *Replica) IsAhead() bool { return p.hold.Load() != nil }
+
+// NeedsLeadersPoint reports whether the replica is ahead of its log until it learns by how much, from [Replica.Follow].
+func (p *Replica) NeedsLeadersPoint() bool {
+	h := p.hold.Load()
+	return h != nil && h.until == nil
+}
+
+// Follow removes what the leader's [Replica.RemovedUpTo] has reported. leader is nil if that node is before protocol 7.
+func (p *Replica) Follow(names []string, positions []uint64, leader *Point) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	stamp, was := p.stamper(p.now().UnixNano()), p.hold.Swap(nil)
+	when := topics.Removal(max(p.now().UnixNano(), stamp.moment+1))
+	if leader != nil {
+		when = stamp.at(leader.Moment + 1) // a removal by position may share the leader's moment
+		p.hold.Store(&hold{until: leader})
+		p.releaseHold()
+	}
+	for _, name := range cmp.Or(was, &hold{}).unknown {
+		if t := p.topics.Find(name); t != nil && t.RemovedAt > 0 {
+			t.RemovedAt = when
+		}
+	}
+	for i, name := range names {
+		if t := p.topics.Find(name); t != nil && t.Exists() {
+			p.removeUpTo(t, positions[i], when)
+		}
+		if i%enforceChunk == enforceChunk-1 {
+			p.yieldLock()
+		}
+	}
+	if leader == nil { // also what was removed before a restart
+		p.policies.unlogged.note(p.lostUpTo)
+	}
+}
+
+func (p *Replica) removeUpTo(t *topics.Topic, upTo uint64, when topics.Removal) {
+	p.eachOf(t, t.RetainedAfter(), func(s *segment.Segment, i int) bool {
+		gone := s.Position(i) <= upTo
+		if gone {
+			p.removeOldest(t, s.Span(i), when)
+		}
+		return gone
+	})
+}
+
+// releaseHold ends a hold whose point the replica has reached. p.mu is held for writing.
+func (p *Replica) releaseHold() {
+	if h := p.hold.Load(); h != nil && h.until != nil && p.position >= h.until.Position && p.point().Moment >= h.until.Moment {
+		p.hold.Store(nil)
+	}
+}
+
+// holdIfAhead holds a restored replica that is not shared yet, if topics lack events of missing segments, or if the state
+// has a stamp from beyond its log.
+func (p *Replica) holdIfAhead(lacking []string, latest topics.Removal) {
+	if p.policies.guarded && p.policies.isLogged() && (len(lacking) > 0 || int64(latest) > p.point().Moment) {
+		p.hold.Store(&hold{unknown: lacking})
+	}
 }

@@ -20,15 +20,16 @@ const (
 type enforcement struct {
 	policies *catalog.Catalog
 	position uint64
-	time     int64
+	stamp    stamper
+	incoming bool     // the policies begin to apply at this point; otherwise they have applied before
 	prefixes []string // of the topics that are left
 	from     string   // the name to continue at in the first prefix
 }
 
 // schedule enforces policies on the topics with the given prefixes. p.mu is held for writing, and released at times.
-func (r *replicaPolicies) schedule(policies *catalog.Catalog, prefixes []string) {
-	e := &enforcement{policies: policies, position: r.p.position, time: r.p.time, prefixes: prefixes}
-	if !e.step(r.p) {
+func (r *replicaPolicies) schedule(policies *catalog.Catalog, prefixes []string, incoming bool) {
+	e := &enforcement{policies: policies, position: r.p.position, stamp: r.p.stamper(r.p.now().UnixNano()), incoming: incoming, prefixes: prefixes}
+	if !e.step(r.p, r.pending) {
 		r.pending = append(r.pending, e)
 	}
 	for len(r.pending) > maxPending {
@@ -49,7 +50,7 @@ func (r *replicaPolicies) finish() {
 
 // advance does a chunk of the oldest enforcement. p.mu is held for writing, and released once.
 func (r *replicaPolicies) advance() {
-	if r.pending[0].step(r.p) {
+	if r.pending[0].step(r.p, nil) {
 		r.pending = slices.Delete(r.pending, 0, 1)
 	}
 	r.p.yieldLock()
@@ -65,17 +66,20 @@ func (p *Replica) yieldLock() {
 // catchUp applies the pending enforcements to one topic. p.mu is held for writing.
 func (r *replicaPolicies) catchUp(t *topics.Topic) {
 	for _, e := range r.pending {
-		e.apply(r.p, t, r.p.now().UnixNano())
+		e.apply(r.p, t)
 	}
 }
 
-// step enforces the policies on about one chunk of topics, and reports whether none are left.
-func (e *enforcement) step(p *Replica) (done bool) {
-	now := p.now().UnixNano()
+// step enforces the policies on about one chunk of topics, and reports whether none are left. Earlier
+// enforcements go first, because the first one to remove an event stamps it.
+func (e *enforcement) step(p *Replica, earlier []*enforcement) (done bool) {
 	for left := enforceChunk; len(e.prefixes) > 0; left-- {
 		e.from = p.topics.EachRetaining(e.prefixes[0], e.from, max(0, left), func(t *topics.Topic) {
 			left--
-			e.apply(p, t, now)
+			for _, other := range earlier {
+				other.apply(p, t)
+			}
+			e.apply(p, t)
 		})
 		if e.from != "" {
 			return false
@@ -85,26 +89,28 @@ func (e *enforcement) step(p *Replica) (done bool) {
 	return true
 }
 
-func (e *enforcement) apply(p *Replica, t *topics.Topic, now int64) {
+func (e *enforcement) apply(p *Replica, t *topics.Topic) {
 	if t.LastPosition <= e.position { // a topic with later events has caught up
 		limits := e.policies.LimitsOf(t.Name)
-		p.enforceLimits(t, &limits, e.time, now)
+		p.enforceLimits(t, &limits, e.stamp, e.incoming)
 	}
 }
 
-// enforceLimits removes the events of a topic that limits do not keep at a log time. p.mu is held for writing.
-func (p *Replica) enforceLimits(t *topics.Topic, limits *catalog.Limits, logTime, now int64) {
+// enforceLimits removes the events of a topic that limits do not keep at a stamper's point. p.mu is held for writing.
+func (p *Replica) enforceLimits(t *topics.Topic, limits *catalog.Limits, stamp stamper, incoming bool) {
 	if !t.Exists() || t.Events() == 0 {
 		return
 	}
-	cutoff := logTime - int64(limits.Age)
+	cutoff := stamp.logTime - int64(limits.Age)
 	if s, i, ok := p.findRecord(max(t.Epoch, t.RemovedUpTo)); ok && s.Time(i) >= cutoff && !exceeds(t, limits, 0, 0) {
 		return // no retained event is older than this one
 	}
 	p.walkRetained(t, 0, t.LastPosition, func(s *segment.Segment, i int, t *topics.Topic) bool {
 		removed := s.Time(i) < cutoff || exceeds(t, limits, 0, 0)
-		if removed {
-			p.removeOldest(t, s.Span(i), topics.Removal(max(now, p.time)))
+		if removed && incoming {
+			p.removeOldest(t, s.Span(i), stamp.entry())
+		} else if removed {
+			p.removeOldest(t, s.Span(i), stamp.expiry(s.Time(i)+int64(limits.Age)))
 		}
 		return removed
 	})

@@ -34,14 +34,14 @@ func (l *Policies) Active() bool { return l.active }
 // EditsTo returns the edits that turn the policies into those of a catalog.
 func (l *Policies) EditsTo(c *catalog.Catalog) []catalog.PolicyEdit { return l.list.PolicyEdits(c) }
 
-// IsHeld reports whether retention is held: events may then be removed only by [Replica.Sweep].
+// IsHeld reports whether retention is held, because the log has no active policies.
 func (p *Replica) IsHeld() bool { return p.policies.held() }
 
 // replicaPolicies decides which policies may remove a replica's events.
 //
 // Normally these are the policies in the partition's own log. Every replica then removes the same events, however late
 // or often it applies the log, and whatever its node knows of the catalog. While the log has no active policies,
-// retention is held: Apply removes nothing, and only a sweep does (retention_sweep.go).
+// retention is held: Apply removes nothing. Only a log that has never had policies is swept then (retention_sweep.go).
 type replicaPolicies struct {
 	p       *Replica
 	guarded bool // see [Options]
@@ -51,6 +51,8 @@ type replicaPolicies struct {
 	nextSlot uint32                   // where followRemovals continues; guarded by p.mu
 	pending  []*enforcement           // oldest first; guarded by p.mu
 	unlogged unloggedRemovals         // guarded by p.mu
+	inPass   bool                     // a pass of trim is running; guarded by p.mu
+	settled  uint64                   // the newest start whose earlier removals are complete; guarded by p.mu
 
 	// These apply while retention is held. p.mu guards them.
 	confirmed *catalog.Catalog    // the policies of the last sweep
@@ -66,7 +68,7 @@ func newReplicaPolicies(p *Replica) *replicaPolicies {
 
 // set adopts the policies of another state. p.mu is held for writing.
 func (r *replicaPolicies) set(l *Policies) {
-	r.pending, r.unlogged = nil, newUnloggedRemovals()
+	r.pending, r.unlogged, r.settled = nil, newUnloggedRemovals(), 0
 	r.replace(l)
 }
 
@@ -77,7 +79,10 @@ func (r *replicaPolicies) replace(l *Policies) {
 	r.p.aging.begun = false
 }
 
-// held reports whether events may be removed only by a sweep.
+// isSwept reports whether events are removed by sweeps, outside the log.
+func (r *replicaPolicies) isSwept() bool { return r.guarded && !r.isLogged() }
+
+// held reports whether the log has no active policies, and the node's catalog cannot stand in for them.
 func (r *replicaPolicies) held() bool { return r.guarded && !r.logged.Load().active }
 
 // current returns the policies that limits are looked up in. p.mu is held.
@@ -104,20 +109,24 @@ func (r *replicaPolicies) apply(c *command.PolicyChange) {
 		prefixes = editedPrefixes(c.Edits)
 	}
 	if old.active {
-		r.schedule(old.list, prefixes)
+		r.schedule(old.list, prefixes, false)
 	}
 	aging := r.p.aging.begun
 	if r.replace(next); aging && old.active && next.active {
 		r.p.keepAging(old.list, prefixes)
 	}
 	if next.active {
-		r.schedule(next.list, prefixes)
+		r.schedule(next.list, prefixes, true)
 	}
 }
 
-// suspend deactivates the logged policies, which may be stale after entries were lost. p.mu is held for writing.
+// suspend deactivates the logged policies, which may be stale after entries were lost. Like any change, it first
+// enforces them. p.mu is held for writing, and released at times.
 func (r *replicaPolicies) suspend() {
 	l := *r.logged.Load()
+	if l.active {
+		r.schedule(l.list, []string{""}, false)
+	}
 	l.active = false
 	r.replace(&l)
 }
@@ -133,10 +142,14 @@ func editedPrefixes(edits []catalog.PolicyEdit) []string {
 	return prefixesOf(selectors)
 }
 
-// enforce removes all events of a topic that the active policies do not keep. p.mu is held for writing.
-func (r *replicaPolicies) enforce(t *topics.Topic, now int64) {
-	r.catchUp(t)
-	r.p.enforceLimits(t, r.p.limitsOf(t), r.p.time, now)
+// enforce completes the removals that the log has made due in a topic, which may be nil. p.mu is held for writing.
+func (r *replicaPolicies) enforce(t *topics.Topic) {
+	if t == nil {
+		return
+	}
+	if r.catchUp(t); r.logged.Load().active {
+		r.p.enforceLimits(t, r.p.limitsOf(t), r.p.stamper(r.p.now().UnixNano()), false)
+	}
 }
 
 // isLogged reports whether the log has ever had policies. Only then does a snapshot contain them.

@@ -11,7 +11,7 @@ import (
 	"github.com/pushd/pushd/broker/topics"
 )
 
-// sweep applies the catalog's policies to a replica whose retention is held. It notes the end of the log, confirms the
+// sweep applies the catalog's policies to a replica whose log has none. It notes the end of the log, confirms the
 // catalog, and trims as of the noted position and time. A policy that the confirmed catalog lacks was acknowledged after
 // all those events were stored, so no event is ever judged by a limit that had been raised before it.
 func (r *replicaPolicies) sweep(ctx context.Context, view *catalog.View) {
@@ -20,12 +20,16 @@ func (r *replicaPolicies) sweep(ctx context.Context, view *catalog.View) {
 	horizon, logTime := p.position, p.time
 	due := !p.aging.begun || len(r.oversized) > 0 || p.aging.due < p.time || r.confirmed.PoliciesID() != p.catalog().PoliciesID()
 	p.mu.RUnlock()
-	if !due || horizon == 0 || !r.held() || view.Confirm(ctx) != nil {
+	if !due || horizon == 0 || !r.isSwept() || view.Confirm(ctx) != nil {
 		return
 	}
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
 	p.mu.Lock()
+	if r.isLogged() { // since the check above
+		p.mu.Unlock()
+		return
+	}
 	r.confirmed, r.horizon = p.catalog(), horizon
 	slots := slices.Collect(maps.Keys(r.oversized))
 	clear(r.oversized)
@@ -44,13 +48,24 @@ func (r *replicaPolicies) sweep(ctx context.Context, view *catalog.View) {
 	r.horizon = 0
 }
 
-// trim applies changed policies and expiry, unless retention is held.
-func (r *replicaPolicies) trim(now, logTime time.Time) {
+// trim applies changed policies and expiry, unless retention is held. It reports false if other policies or another
+// state have cut it short.
+func (r *replicaPolicies) trim(now, logTime time.Time) (complete bool) {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
+	r.p.mu.Lock()
+	logged, since := r.logged.Load(), topics.SinceAfter(r.p.momentAt(min(logTime.UnixNano(), r.p.time)))
+	r.inPass = true
+	r.p.mu.Unlock()
 	if r.finish(); !r.held() {
 		r.trimLocked(now, logTime)
 	}
+	r.p.mu.Lock()
+	defer r.p.mu.Unlock()
+	if r.inPass, complete = false, logged == r.logged.Load(); complete {
+		r.settled = since
+	}
+	return complete
 }
 
 func (r *replicaPolicies) trimLocked(now, logTime time.Time) {

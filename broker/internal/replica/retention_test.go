@@ -77,10 +77,9 @@ func BenchmarkDeferralExpire(b *testing.B) {
 		b.Run(fmt.Sprint("topics=", topics), func(b *testing.B) {
 			f := newFixture(b, protocol.Policy{Pattern: "**", MaxAge: "1h"})
 			f.store(topics, topics, "t.%d")
-			p, d := f.p, Deferral{Until: 1}
-			d.expire(p)
+			f.p.Settle()
 			for b.Loop() {
-				d.expire(p)
+				f.p.Settle()
 			}
 		})
 	}

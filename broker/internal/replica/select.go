@@ -46,7 +46,7 @@ type mergeHead struct {
 
 // searchOf returns what the topic table needs to know about a query.
 func searchOf(q *Query) topics.Search {
-	return topics.Search{Selectors: q.Selectors, After: q.After, Began: q.Start.Began, Since: q.Start.Since}
+	return topics.Search{Selectors: q.Selectors, After: q.After, Began: q.Oldest.Began, Since: q.Oldest.Since}
 }
 
 // selectTopics chooses the method for a query that reads up to end.

@@ -37,7 +37,7 @@ func scanPlainly(p *Replica, c *Query, upTo uint64) (events []uint64, gaps map[G
 func reportedGaps(c *Query, list []Gap) map[Gap]bool {
 	gaps := map[Gap]bool{}
 	for _, g := range list {
-		if _, named := c.Scope.Seen(g.Topic); !c.Start.Hides(&g, named) {
+		if _, named := c.Scope.Seen(g.Topic); !c.Oldest.Hides(&g, named) {
 			gaps[g] = !gaps[g] // a repeated gap shows as false
 		}
 	}
@@ -87,7 +87,7 @@ func TestEveryPageEqualsAPlainScan(t *testing.T) {
 				chance.Shuffle(len(selectors), func(i, j int) { selectors[i], selectors[j] = selectors[j], selectors[i] })
 				n := 1 + chance.IntN(3)
 				q := queryOf(t, selectors[:n], chance.Uint64N(f.p.position+1), 0)
-				q.Start, q.Limit = starts[chance.IntN(len(starts))], 1<<chance.IntN(9)
+				q.Oldest, q.Limit = starts[chance.IntN(len(starts))], 1<<chance.IntN(9)
 				if err := compareWithScan(f, *q); err != nil {
 					t.Fatalf("seed %d, step %d, %+v: %v", seed, step, q, err)
 				}
@@ -112,7 +112,7 @@ func compareWithScan(f *fixture, q Query) error {
 	if !slices.Equal(events, want) || !maps.Equal(reportedGaps(c, got.Gaps), gaps) {
 		return fmt.Errorf("up to %d: got %v and %v, want %v and %v", got.UpTo, events, got.Gaps, want, gaps)
 	}
-	c.Start = Start{}
+	c.Oldest = Start{}
 	places, lost, reached := f.p.Places(c.Selectors, c.After, f.p.position, limit, c.Scope.Covers)
 	want, gaps = scanPlainly(f.p, c, reached)
 	if !slices.EqualFunc(places, want, func(at Place, position uint64) bool { return at.Position == position }) || len(lost) != len(gaps) {

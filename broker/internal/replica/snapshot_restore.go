@@ -49,8 +49,8 @@ func (p *Replica) Restore(state io.Reader, dir string) error {
 		next.Close()
 		return err
 	}
-	next.forgetMissing(missing)
-	if len(missing) > 0 && next.policies.held() {
+	next.holdIfAhead(next.forgetMissing(missing), next.latestStamp)
+	if len(missing) > 0 && next.policies.isSwept() {
 		next.policies.unlogged.note(next.lostUpTo) // a sweep may have removed them after the snapshot
 	}
 	next.becomeChild()
@@ -65,6 +65,7 @@ func (p *Replica) replaceState(next *Replica) {
 		s.Close()
 	}
 	p.lineage.Store(next.lineage.Load())
+	p.hold.Store(next.hold.Load())
 	p.replicatedState = next.replicatedState
 	p.removed, p.replaced, p.tail, p.written = next.removed, next.replaced, tail{}, 0
 	p.recentLosses = topics.Losses{Since: next.lostUpTo}
@@ -176,22 +177,25 @@ func (p *Replica) removeOthers(known map[string]bool) error {
 	return nil
 }
 
-// forgetMissing has topics forget the events of segments that retention removed after the snapshot was taken.
-func (p *Replica) forgetMissing(missing []snapshotSegment) {
+// forgetMissing has topics forget the events of segments that retention removed after the snapshot was taken, and
+// returns their names.
+func (p *Replica) forgetMissing(missing []snapshotSegment) (names []string) {
 	begin := p.position
 	if len(p.segments) > 0 {
 		begin = p.segments[0].First - 1
 	}
 	p.unindexed = max(p.unindexed, begin)
 	if len(missing) == 0 {
-		return
+		return nil
 	}
 	p.unindexed = max(p.unindexed, missing[len(missing)-1].final)
 	for t := range p.topics.All() {
 		if t.Exists() && p.countRecords(t, t.RetainedAfter(), p.position) < t.Events() {
 			p.forgetUpTo(t, p.lostPrefix(t))
+			names = append(names, t.Name)
 		}
 	}
+	return names
 }
 
 // lostPrefix returns the position up to which a topic has lost its events. Retention removes a topic's oldest events,
@@ -225,7 +229,7 @@ func (p *Replica) forgetUpTo(t *topics.Topic, upTo uint64) {
 		return true
 	})
 	t.First, t.RemovedUpTo = t.Last+1-p.countRecords(t, upTo, p.position), max(t.RemovedUpTo, min(upTo, t.LastPosition))
-	t.RemovedAt = topics.Removal(max(p.now().UnixNano(), p.time)) // or earlier, which is not known
+	t.RemovedAt = topics.Removal(max(p.now().UnixNano(), p.point().Moment)) // until the leader's point is known
 	p.lostUpTo = max(p.lostUpTo, t.RemovedUpTo)
 	p.topics.NoteLost(t, t.RemovedUpTo)
 }

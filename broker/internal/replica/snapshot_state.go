@@ -172,13 +172,15 @@ func (p *Replica) decodeState(b []byte) ([]snapshotSegment, error) {
 	p.position, p.entry, p.time = r.Uvarint(), r.Uvarint(), int64(r.Uvarint())
 	p.forgotten, p.forgottenAt, p.unindexed = r.Uvarint(), r.Uvarint(), r.Uvarint()
 	for range r.Count(1<<30, 9) {
-		p.lostUpTo = max(p.lostUpTo, p.topics.Read(r).LostUpTo())
+		t := p.topics.Read(r)
+		p.lostUpTo, p.latestStamp = max(p.lostUpTo, t.LostUpTo()), max(p.latestStamp, t.RemovedAt)
 	}
 	for range r.Count(topics.MaxTombstones, 2) {
 		p.deletedTopics = append(p.deletedTopics, r.Text(protocol.MaxTopicBytes))
 	}
 	if p.tombstones.Read(r); p.forgotten > 0 {
-		p.tombstones.Dropped.Add("**") // unless the state names them
+		p.tombstones.Dropped.Add("**")                      // unless the state names them
+		p.forgottenStamp = topics.Removal(max(0, p.time-1)) // a purge follows its removals
 	}
 	for _, t := range p.tombstones.ByName {
 		p.lostUpTo = max(p.lostUpTo, t.LostUpTo())

@@ -19,10 +19,13 @@ type StartPoint struct {
 
 // FindStart returns the position of a start that is not a cursor.
 func (p *Replica) FindStart(start wire.Start, selectors []protocol.Selector) StartPoint {
-	since, topic := uint64(p.now().UnixNano()), OnlyTopic(selectors)
+	topic := OnlyTopic(selectors)
+	if topic != "" && start.Kind != wire.StartLatest {
+		p.settleTopic(topic)
+	}
 	if start.Kind == wire.StartLast && topic == "" {
 		p.mu.RLock()
-		ended := p.endAt(start.Time)
+		ended, since := p.endAt(start.Time), p.since()
 		p.mu.RUnlock()
 		at := p.lastEvents(selectors, ended, uint64(start.N))
 		at.Limits.Since, at.Limits.Last = since, LastOf(start)
@@ -30,7 +33,7 @@ func (p *Replica) FindStart(start wire.Start, selectors []protocol.Selector) Sta
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	at := StartPoint{Limits: Start{Began: p.position, Since: since, Last: LastOf(start)}}
+	at := StartPoint{Limits: Start{Began: p.position, Last: LastOf(start)}}
 	switch start.Kind {
 	case wire.StartLatest:
 		at.Position = p.position
@@ -48,6 +51,7 @@ func (p *Replica) FindStart(start wire.Start, selectors []protocol.Selector) Sta
 		}
 	}
 	if topic == "" {
+		at.Limits.Since = p.since()
 		return at
 	}
 	t := p.known(topic)
@@ -56,6 +60,9 @@ func (p *Replica) FindStart(start wire.Start, selectors []protocol.Selector) Sta
 	}
 	if t != nil && t.Exists() {
 		at.Seen = t.Last - p.countRecords(t, at.Position, p.position)
+	}
+	if at.Position < p.lostQuorum { // the only earlier loss that is still ahead
+		at.Limits.Since = p.since()
 	}
 	return at
 }
@@ -144,15 +151,40 @@ func (p *Replica) firstOfLast(t *topics.Topic, n, ended uint64) (offset, positio
 	return offset, p.positionOfOffset(t, offset), true
 }
 
-// Start say which events after the start the reader did not ask for. They apply until the reader has reached the
-// end of the log.
+// Start is the point at which a selector was subscribed to. Losses before it are no gaps. It applies until the cursor
+// has reached Began.
 type Start struct {
-	Began uint64 // where the log ended when the reader began
-	Since uint64 // when that was, in nanoseconds since 1970
+	Began uint64 // where the log ended then
+	Since uint64 // see [topics.Removal.Before]; 0 for a topic that starts after its earlier losses
 	Last  uint32 // how many of each topic's last events the reader asked for; 0: all
 }
 
-func (l *Start) Any() bool { return l.Began != 0 || l.Last != 0 }
+// At returns the start if it still has an effect at a position, otherwise the zero value.
+func (l Start) At(position uint64) Start {
+	if position >= l.Began || l.Since == 0 && l.Last == 0 {
+		return Start{}
+	}
+	return l
+}
+
+// Earliest returns a start that hides only what both hide.
+func (l Start) Earliest(other Start) Start {
+	switch {
+	case topics.IsMoment(l.Since) != topics.IsMoment(other.Since):
+		l.Since = 0
+	case topics.Earlier(other.Since, l.Since):
+		l.Since = other.Since
+	}
+	return Start{Began: min(l.Began, other.Began), Since: l.Since}
+}
+
+// Latest returns the point that a replica must have reached for both starts. A moment counts more than a clock's time.
+func (l Start) Latest(other Start) Start {
+	if moment := topics.IsMoment(l.Since); moment == topics.IsMoment(other.Since) && topics.Earlier(l.Since, other.Since) || !moment && topics.IsMoment(other.Since) {
+		l.Since = other.Since
+	}
+	return Start{Began: max(l.Began, other.Began), Since: l.Since}
+}
 
 // OnlyTopic returns the topic if the selectors are a single one, else "".
 func OnlyTopic(selectors []protocol.Selector) string {
@@ -162,10 +194,10 @@ func OnlyTopic(selectors []protocol.Selector) string {
 	return selectors[0].String()
 }
 
-// Hides reports whether the events of a gap were lost before the start, so that the gap is not for the subscriber. One
-// that names the topic began after all events that were lost by then, so only a gap of unknown size can be hidden.
-func (l *Start) Hides(g *Gap, named bool) bool {
-	if named && g.To > 0 || g.Until > l.Began {
+// Hides reports whether the events of a gap were lost before the start, so that the gap is not for the subscriber. A
+// clock is not trusted to hide a topic's gap from a subscriber that names it.
+func (l Start) Hides(g *Gap, named bool) bool {
+	if named && g.To > 0 && !topics.IsMoment(l.Since) || g.Until > l.Began {
 		return false
 	}
 	return g.Ended <= l.Began && g.Lost.Before(l.Began, l.Since)

@@ -26,9 +26,10 @@ type replicatedState struct {
 	unindexed uint64 // up to this position, records may be missing in the index
 	// Up to the position forgotten, topics had events of which nothing is remembered. A reader from before is told that
 	// it may have missed some.
-	forgotten   uint64
-	forgottenAt uint64 // where the log ended when forgotten was last raised
-	lostQuorum  uint64 // position at which the partition continued without its quorum; 0: never
+	forgotten      uint64
+	forgottenAt    uint64         // where the log ended when forgotten was last raised
+	forgottenStamp topics.Removal // no earlier than the removal of those events; a snapshot does not store it
+	lostQuorum     uint64         // position at which the partition continued without its quorum; 0: never
 
 	extended bool // an event with a sender or an end was stored, which needs state version 4
 }

@@ -19,11 +19,12 @@ type partitionCursor struct {
 	members   []int               // indices of the selectors that the cursor is for, ascending
 	selectors []protocol.Selector // the same selectors
 	start     *wire.Start         // where to begin; nil once position is known
-	limits    replica.Start
-	started   bool   // the position came from a start, not from a cursor text
-	deleted   bool   // another node has said that all topics of the cursor are deleted
-	ended     bool   // the last read includes or follows the end of each of its topics
-	fetch     *fetch // a request to another node that is not answered, or whose answer is not used up; nil if there is none
+	limits    replica.Start       // of all its selectors, unless starts is set
+	starts    []startGroup        // nil unless its selectors have different starts
+	started   bool                // the position came from a start, not from a cursor text
+	deleted   bool                // another node has said that all topics of the cursor are deleted
+	ended     bool                // the last read includes or follows the end of each of its topics
+	fetch     *fetch              // a request to another node that is not answered, or whose answer is not used up; nil if there is none
 }
 
 // addCursor adds a cursor for some of the reader's selectors.
@@ -52,7 +53,11 @@ func (c *partitionCursor) follow(members []int) {
 
 // query returns the query for the events after the cursor.
 func (c *partitionCursor) query(limit int, upTo uint64) *replica.Query {
-	return &replica.Query{After: c.position, UpTo: upTo, Limit: limit, Topic: replica.OnlyTopic(c.selectors), Selectors: c.selectors, Scope: c, Start: c.limits, Owed: c.owed()}
+	oldest, newest := c.startBounds()
+	return &replica.Query{
+		After: c.position, UpTo: upTo, Limit: limit, Topic: replica.OnlyTopic(c.selectors), Selectors: c.selectors, Scope: c,
+		Oldest: oldest, Newest: newest, Last: c.lastStart(), Deletions: c.reader.options.has(wantsDeletions), Owed: c.owed(),
+	}
 }
 
 // feedQuery returns the same query in the form of package feed.
@@ -125,11 +130,8 @@ func (c *partitionCursor) merge(other *partitionCursor) {
 	c.cancelFetch()
 	other.cancelFetch()
 	c.deleted, c.ended = false, false
-	switch {
-	case c.limits.Last == other.limits.Last:
-		c.limits.Began, c.limits.Since = min(c.limits.Began, other.limits.Began), min(c.limits.Since, other.limits.Since)
-	case other.limits.Last > 0: // selectors without -N were added later, and stay exempt from it
-		c.limits = other.limits
+	if c.starts != nil || other.starts != nil || c.limits != other.limits {
+		c.setStarts(slices.Concat(c.startGroups(nil), other.startGroups(nil)))
 	}
 	members := append(slices.Clone(c.members), other.members...)
 	slices.Sort(members)
@@ -161,5 +163,5 @@ func (c *partitionCursor) next() (upTo uint64) {
 // required returns the position that a replica must have reached before it may say that the cursor is at the end: what
 // this node has acknowledged, where the cursor is, and where the log ended at its start.
 func (c *partitionCursor) required() uint64 {
-	return max(c.position, c.limits.Began, c.reader.hub.node.Leaders.Acked.Get(c.partition))
+	return max(c.position, c.limits.Began, c.newestStart().Began, c.reader.hub.node.Leaders.Acked.Get(c.partition))
 }

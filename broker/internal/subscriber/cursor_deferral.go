@@ -8,9 +8,9 @@ import (
 )
 
 // A subscription keeps its deferrals as removed marks without patterns. They share the lifetime of those marks, and nodes
-// that do not know deferrals ignore them. The fingerprint holds [deferral.entry] above these flags.
+// that do not know deferrals ignore them. The fingerprint holds [replica.Deferral.Entry] above these flags.
 const (
-	markUnindexed = 1 // the mark's position is also [deferral.unindexed]
+	markUnindexed = 1 // the mark's position is also [replica.Deferral.Unindexed]
 	markDoubt     = 2 // see cursor_doubt.go
 	markFlagBits  = 2
 )
@@ -46,20 +46,20 @@ func (c *partitionCursor) owe(d replica.Deferral) {
 	c.reader.removed = list
 }
 
-// isRemote reports whether this node has no replica for the cursor, or a follower that lacks the deferral's log entry.
-// A leader serves every deferral, if necessary with a doubt: a cursor may name an entry that never comes.
+// isRemote reports whether this node has no replica for the cursor, or a follower that lacks its start or its deferral's
+// log entry. A leader serves every cursor, if necessary with a doubt: a cursor may name an entry that never comes.
 func (c *partitionCursor) isRemote() bool {
 	p := c.reader.hub.node.Local(c.partition)
-	return p == nil || c.isOwedBeyond(p)
+	return p == nil || c.isAheadOf(p)
 }
 
-func (c *partitionCursor) isOwedBeyond(p *replica.Replica) bool {
-	return p.Lacks(c.owed(), c.position) && !c.reader.hub.node.Leads(c.partition)
+func (c *partitionCursor) isAheadOf(p *replica.Replica) bool {
+	return p.Lacks(c.owed(), c.newestStart()) && !c.reader.hub.node.Leads(c.partition)
 }
 
 // needsReplica reports whether a feed lacks the knowledge for the cursor's next read.
 func (c *partitionCursor) needsReplica() bool {
-	return c.start != nil || c.isLimited() || c.isStarting() || c.owed().Any()
+	return c.start != nil || c.isStarting() || c.owed().Any()
 }
 
 func (list removedMarks) withoutDeferral(partition uint16) removedMarks {

@@ -11,13 +11,14 @@ import (
 
 // cursorEncoder turns a subscription's positions into the text that clients get. It reuses its memory for each event.
 type cursorEncoder struct {
-	marks  []wire.Mark // in ascending order of fingerprint
-	markOf []int       // by selector: its index in marks
-	set    uint64      // the hash of all selectors, once it was needed
-	wide   bool        // all nodes are known to read wide cursors
-	places []wire.PartitionCursor
-	text   []byte
-	last   string // the latest text
+	marks     []wire.Mark // in ascending order of fingerprint
+	markOf    []int       // by selector: its index in marks
+	set       uint64      // the hash of all selectors, once it was needed
+	wide      bool        // all nodes are known to read wide cursors
+	oversized bool        // the latest text was too long even without the hints for gaps
+	places    []wire.PartitionCursor
+	text      []byte
+	last      string // the latest text
 }
 
 // reset prepares the parts that all cursors of a subscription share.
@@ -48,23 +49,75 @@ func (e *cursorEncoder) encode(r *readState) string {
 			e.narrow(&c, r)
 		}
 	}
-	if e.text = c.Append(e.text[:0], r.salt); len(e.text) > MaxCursorText {
-		dropGapHints(&c)
-		e.text = c.Append(e.text[:0], r.salt)
+	if slices.ContainsFunc(c.Removed, func(m wire.RemovedMark) bool { return m.Began != 0 }) && !r.hub.node.Has(internode.Moments) {
+		c.Removed = r.removed.withoutStarts()
 	}
-	if len(e.text) > MaxCursorText && len(c.Removed) > 0 {
-		c.Removed = r.removed.condensed()
-		e.text = c.Append(e.text[:0], r.salt)
-	}
-	if n := len(r.removed); len(e.text) > MaxCursorText {
-		if r.removed = slices.DeleteFunc(r.removed, func(m wire.RemovedMark) bool { return !isDeferral(m) }); len(r.removed) < n {
-			return e.encode(r) // resuming may then repeat events
-		}
+	if e.oversized = !e.fits(&c, r); e.oversized {
+		e.shorten(&c, r)
 	}
 	if string(e.text) != e.last {
 		e.last = string(e.text)
 	}
 	return e.last
+}
+
+// fits encodes a cursor, and reports whether the text is short enough.
+func (e *cursorEncoder) fits(c *wire.Cursor, r *readState) bool {
+	e.text = c.Append(e.text[:0], r.salt)
+	return len(e.text) <= MaxCursorText
+}
+
+// shorten encodes a cursor that is too long, giving up as little as it can. Additions are refused before it comes to
+// compression or repeated events, so only a split leads there.
+func (e *cursorEncoder) shorten(c *wire.Cursor, r *readState) {
+	exact := *c
+	exact.Marks, exact.Partitions, exact.Packed = slices.Clone(c.Marks), slices.Clone(c.Partitions), true
+	dropGapHints(c)
+	if e.oversized = !e.fits(c, r); e.oversized && len(c.Removed) > 0 {
+		c.Removed = removedMarks(c.Removed).condensed()
+		e.oversized = !e.fits(c, r)
+	}
+	if !e.oversized {
+		return
+	}
+	if c.Packed = c.Wide && r.hub.node.Has(internode.PackedCursors); c.Packed && (e.fits(&exact, r) || e.fits(c, r)) {
+		return
+	}
+	c.Removed = slices.DeleteFunc(slices.Clone(c.Removed), func(m wire.RemovedMark) bool { return !isDeferral(m) })
+	if !e.fits(c, r) && c.Marks != nil {
+		c.Partitions = e.rewind(c.Partitions, r)
+		e.fits(c, r)
+	}
+}
+
+// rewind moves the patterns that are catching up back to the rearmost of them in each partition. Resuming repeats their
+// events, but skips none. The foremost patterns stay: only they can have started without permission to read history.
+func (e *cursorEncoder) rewind(places []wire.PartitionCursor, r *readState) (short []wire.PartitionCursor) {
+	hasPattern := func(p wire.PartitionCursor) bool {
+		return slices.ContainsFunc(r.patterns, func(i int) bool { return p.IsFor(e.markOf[i]) })
+	}
+	for _, place := range places {
+		hasLater := func(p wire.PartitionCursor) bool {
+			return p.Partition == place.Partition && p.Position > place.Position && hasPattern(p)
+		}
+		moves := hasPattern(place) && slices.ContainsFunc(places, hasLater)
+		i := slices.IndexFunc(short, func(p wire.PartitionCursor) bool {
+			return p.Partition == place.Partition && (p.Position == place.Position || moves && hasPattern(p))
+		})
+		if i < 0 {
+			short = append(short, place)
+			continue
+		}
+		var both wire.MarkSet
+		for m := range e.marks {
+			if place.IsFor(m) || short[i].IsFor(m) {
+				both.Add(m)
+			}
+		}
+		short[i].SetMarks(both)
+		short[i].Began, short[i].Last = 0, 0
+	}
+	return short
 }
 
 // describe returns the subscription's exact state.
@@ -75,25 +128,24 @@ func (e *cursorEncoder) describe(r *readState) wire.Cursor {
 	var exempt wire.MarkSet
 	e.places = e.places[:0]
 	for n, c := range r.cursors {
-		place := wire.PartitionCursor{Partition: c.partition, Position: c.position}
-		// Topics beside a pattern need the limits too: merged cursors keep only what both have.
-		if c.limits.Began > c.position && (len(r.patterns) > 0 || c.limits.Last > 0) {
-			place.Began, place.Since, place.Last = c.limits.Began, c.limits.Since, c.limits.Last
-		}
-		var members wire.MarkSet
-		hasSiblings := n > 0 && r.cursors[n-1].partition == c.partition || n+1 < len(r.cursors) && r.cursors[n+1].partition == c.partition
-		if hasSiblings || place.Last > 0 {
-			for _, i := range c.members {
-				members.Add(e.markOf[i])
-				if place.Last > 0 && !r.limited.Has(e.markOf[i]) {
-					exempt.Add(e.markOf[i])
+		c.dropPassedStarts()
+		hasSiblings := c.starts != nil || n > 0 && r.cursors[n-1].partition == c.partition || n+1 < len(r.cursors) && r.cursors[n+1].partition == c.partition
+		var room [1]startGroup
+		for _, g := range c.startGroups(room[:]) {
+			start := g.At(c.position)
+			place := wire.PartitionCursor{Partition: c.partition, Position: c.position, Began: start.Began, Since: start.Since, Last: start.Last}
+			var members wire.MarkSet
+			for n := 0; n < len(g.members) && (hasSiblings || place.Last > 0); n++ {
+				mark := e.markOf[g.members[n]]
+				if members.Add(mark); place.Last > 0 && !r.limited.Has(mark) {
+					exempt.Add(mark)
 				}
 			}
+			if hasSiblings {
+				place.SetMarks(members)
+			}
+			e.places = append(e.places, place)
 		}
-		if hasSiblings {
-			place.SetMarks(members)
-		}
-		e.places = append(e.places, place)
 	}
 	if !slices.IsSortedFunc(e.places, compareEncoded) {
 		slices.SortFunc(e.places, compareEncoded)
@@ -136,10 +188,12 @@ func dropGapHints(c *wire.Cursor) {
 			place.Began = 0
 		}
 	}
+	c.Removed = removedMarks(c.Removed).withoutStarts()
 }
 
 func samePartition(a, b wire.PartitionCursor) bool { return a.Partition == b.Partition }
 
+// compareEncoded puts the oldest start first, which is the one that a cursor with one place per partition keeps.
 func compareEncoded(a, b wire.PartitionCursor) int {
-	return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Position, b.Position))
+	return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Position, b.Position), cmp.Compare(a.Began, b.Began))
 }

@@ -1,9 +1,11 @@
 package subscriber
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -12,14 +14,15 @@ import (
 // Only their fingerprints are known, and each segment doubles the candidates.
 const maxWildcardDepth = 6
 
-// removedMarks are the positions of removed selectors that some of a subscription's patterns have yet to reach.
+// removedMarks are the positions and starts of removed selectors. Their heirs, the selectors that were behind them or
+// started later, continue their topics from there. Patterns holds the heirs.
 type removedMarks []wire.RemovedMark
 
 // removedMarksOf returns those that a text has, and those of its selectors that the subscription lacks. marks is the
 // result of findMarks.
 func (r *readState) removedMarksOf(text *wire.Cursor, marks []int) (list removedMarks) {
 	renumber := func(has func(mark int) bool) (patterns wire.MarkSet) {
-		for _, i := range r.patterns {
+		for i := range r.selectors {
 			if marks[i] >= 0 && has(marks[i]) {
 				patterns.Add(r.encoder.markOf[i])
 			}
@@ -32,26 +35,63 @@ func (r *readState) removedMarksOf(text *wire.Cursor, marks []int) (list removed
 			list = append(list, m)
 		}
 	}
-	first := 0 // of the partition's positions
-	for n, place := range text.Partitions {
-		if place.Partition != text.Partitions[first].Partition {
-			first = n
-		}
-		behind := renumber(func(mark int) bool {
-			return slices.ContainsFunc(text.Partitions[first:n], func(c wire.PartitionCursor) bool { return c.IsFor(mark) })
-		})
-		for m := 0; m < len(text.Marks) && behind != (wire.MarkSet{}); m++ {
-			if place.IsFor(m) && !slices.Contains(marks, m) {
-				list = append(list, wire.RemovedMark{Fingerprint: text.Marks[m].Fingerprint, Partition: place.Partition, Position: place.Position, Patterns: behind})
+	for _, place := range text.Partitions {
+		var heirs *wire.MarkSet
+		for m, mark := range text.Marks {
+			if !place.IsFor(m) || slices.Contains(marks, m) {
+				continue
+			}
+			if heirs == nil {
+				others := slices.DeleteFunc(slices.Clone(text.Partitions), func(c wire.PartitionCursor) bool { return !inherits(c, place) })
+				heirs = new(renumber(func(heir int) bool {
+					return slices.ContainsFunc(others, func(c wire.PartitionCursor) bool { return c.IsFor(heir) })
+				}))
+			}
+			removed := wire.RemovedMark{Fingerprint: mark.Fingerprint, Partition: place.Partition, Position: place.Position, Patterns: *heirs, Began: place.Began, Since: place.Since}
+			if r.mayContinue(removed) {
+				list = append(list, removed)
 			}
 		}
 	}
 	return list
 }
 
-// ahead drops the marks that all cursors have reached. A doubt stays until it is reported.
+// mayContinue reports whether an heir can share a topic with a removed selector. Only a named heir can be ruled out.
+func (r *readState) mayContinue(m wire.RemovedMark) bool {
+	for i, s := range r.selectors {
+		if m.Patterns.Has(r.encoder.markOf[i]) && (s.Pattern() || slices.Contains(fingerprintsMatching(r.salt, s.String()), m.Fingerprint)) {
+			return true
+		}
+	}
+	return false
+}
+
+// inherits reports whether a place would repeat events that a removed one has passed, or hide losses that it would report.
+func inherits(c, removed wire.PartitionCursor) bool {
+	startsLater := c.Began > removed.Position && (c.Began != removed.Began || c.Since != removed.Since)
+	return c.Partition == removed.Partition && (c.Position < removed.Position || startsLater)
+}
+
+func startOfRemoved(m wire.RemovedMark) replica.Start {
+	return replica.Start{Began: m.Began, Since: m.Since}
+}
+
+// ahead drops the marks that all cursors have reached. A removed selector stays while a start could hide its losses, and
+// a doubt until it is reported.
 func (list removedMarks) ahead(cursors []*partitionCursor) removedMarks {
-	return slices.DeleteFunc(list, func(m wire.RemovedMark) bool { return !isDoubt(m) && isReached(m, cursors) })
+	return slices.DeleteFunc(list, func(m wire.RemovedMark) bool {
+		starting := func(c *partitionCursor) bool { return c.partition == m.Partition && c.isStarting() }
+		return !isDoubt(m) && isReached(m, cursors) && (isDeferral(m) || !slices.ContainsFunc(cursors, starting))
+	})
+}
+
+// withoutStarts returns a copy that nodes before protocol 7 can read. It may report losses from before those starts.
+func (list removedMarks) withoutStarts() removedMarks {
+	list = slices.Clone(list)
+	for i := range list {
+		list[i].Began, list[i].Since = 0, 0
+	}
+	return list
 }
 
 func isReached(m wire.RemovedMark, cursors []*partitionCursor) bool {
@@ -60,21 +100,35 @@ func isReached(m wire.RemovedMark, cursors []*partitionCursor) bool {
 
 // passed reports whether a removed selector had passed an event in a cursor's partition.
 func (list removedMarks) passed(c *partitionCursor, topic string, position uint64) bool {
-	r := c.reader
-	var candidates []uint64
-	for _, m := range list {
-		if m.Partition != c.partition || m.Position < position || isDeferral(m) {
-			continue
-		}
-		if candidates == nil {
-			candidates = fingerprintsMatching(r.salt, topic)
-		}
-		if slices.Contains(candidates, m.Fingerprint) &&
-			slices.ContainsFunc(r.patterns, func(i int) bool { return m.Patterns.Has(r.encoder.markOf[i]) && r.selectors[i].Match(topic) }) {
+	for m := range list.matching(c, topic) {
+		if m.Position >= position {
 			return true
 		}
 	}
 	return false
+}
+
+// matching yields the removed selectors whose heirs continue a topic in a cursor's partition. For a gap that is named
+// after a pattern, those are all that the pattern is an heir of.
+func (list removedMarks) matching(c *partitionCursor, name string) iter.Seq[wire.RemovedMark] {
+	return func(yield func(wire.RemovedMark) bool) {
+		r := c.reader
+		var candidates []uint64
+		for _, m := range list {
+			if m.Partition != c.partition || isDeferral(m) {
+				continue
+			}
+			if candidates == nil {
+				candidates = fingerprintsMatching(r.salt, name)
+			}
+			isHeir := func(i int) bool { return m.Patterns.Has(r.encoder.markOf[i]) && isAbout(r.selectors[i], name) }
+			i, named := r.indexOf(name)
+			covered := strings.Contains(name, "*") || slices.Contains(candidates, m.Fingerprint)
+			if covered && (named && isHeir(i) || slices.ContainsFunc(r.patterns, isHeir)) && !yield(m) {
+				return
+			}
+		}
+	}
 }
 
 // fingerprintsMatching returns the fingerprints of the selectors that match a topic.

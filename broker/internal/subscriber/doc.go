@@ -1,6 +1,6 @@
 // Package subscriber holds the subscriptions of one node, and turns their positions into cursors. It reads from a local
 // replica, a feed or another node, and knows nothing of publishing, Raft or peer methods: a [Hub] gets what it needs
-// from its [Node]. DESIGN.md explains cursors, starts and ephemeral events.
+// from its [Node]. DESIGN.md explains cursors, starts and the choice of a source.
 //
 // # Invariants
 //

@@ -1,6 +1,7 @@
 package subscriber
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -45,10 +46,14 @@ type remoteQuery struct {
 	limits    replica.Start
 
 	// Nodes before protocol 5 neither send nor read these fields.
-	arrived uint64           // the time that a start of -N counts back from, in nanoseconds since 1970; 0: the end of the log
-	exempt  []uint64         // indices of the selectors to which limits.last does not apply
-	splits  uint8            // the generation of the subscriber's routing table; omitted if 0 and last
-	owed    replica.Deferral // omitted if there is none
+	arrived uint64   // the time that a start of -N counts back from, in nanoseconds since 1970; 0: the end of the log
+	exempt  []uint64 // indices of the selectors to which limits.last does not apply
+	splits  uint8    // the generation of the subscriber's routing table
+	owed    replica.Deferral
+
+	// Nodes before protocol 7 neither send nor read these fields of a [replica.Query]. limits stands for both starts then.
+	oldest, newest replica.Start
+	deletions      bool
 }
 
 // Response answers a [remoteQuery].
@@ -118,8 +123,11 @@ func (c *partitionCursor) cancelFetch() {
 func (c *partitionCursor) remoteQuery() *remoteQuery {
 	q := &remoteQuery{
 		partition: c.partition, selectors: c.names(), start: byte(wire.StartCursor), position: c.position, upTo: c.next(),
-		limit: protocol.MaxPageEvents, required: c.required(), limits: c.limits, splits: c.reader.splits, owed: c.owed(),
+		limit: protocol.MaxPageEvents, required: c.required(), splits: c.reader.splits, owed: c.owed(),
+		deletions: c.reader.options.has(wantsDeletions),
 	}
+	q.oldest, q.newest = c.startBounds()
+	q.limits = cmp.Or(c.lastStart(), q.oldest)
 	for _, i := range c.members {
 		q.seen = append(q.seen, c.reader.seen[i])
 	}
@@ -157,17 +165,22 @@ func (h *Hub) ServeRead(ctx context.Context, req []byte) ([]byte, error) {
 	}
 	p.AwaitBriefly(ctx, max(q.required, q.limits.Began))
 	behind := !p.HasReached(q.required)
-	if start := q.startPosition(); start.Kind != wire.StartCursor {
+	start := q.startPosition()
+	if start.Kind != wire.StartCursor {
 		if c.start = &start; behind || !c.agrees(p) {
 			return nil, NoReplicaError(q.partition)
 		}
 		c.beginAt(p.FindStart(start, c.selectors))
 	}
-	if c.source() == nil || !c.agrees(p) {
+	query := c.query(int(q.limit), q.upTo)
+	if query.Deletions = q.deletions; start.Kind == wire.StartCursor {
+		query.Oldest, query.Newest = q.oldest.At(q.position), q.newest.At(q.position)
+	}
+	if c.source() == nil || !c.agrees(p) || p.Lacks(query.Owed, query.Newest) && !h.node.Leads(q.partition) {
 		return nil, NoReplicaError(q.partition)
 	}
 	answer := Response{position: c.position, seen: c.reader.seen, limits: c.limits}
-	answer.Result, err = p.Read(c.query(int(q.limit), q.upTo))
+	answer.Result, err = p.Read(query)
 	if errors.Is(err, replica.ErrGone) || !c.agrees(p) {
 		return nil, NoReplicaError(q.partition)
 	}

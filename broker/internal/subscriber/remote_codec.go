@@ -16,10 +16,8 @@ func (q *remoteQuery) append(dst []byte) []byte {
 	dst = append(dst, q.start)
 	dst = wire.AppendUvarints(dst, q.n, q.position, q.upTo, q.limit, q.required, q.limits.Began, q.limits.Since, uint64(q.limits.Last))
 	dst = appendNumbers(binary.AppendUvarint(appendNumbers(dst, q.seen), q.arrived), q.exempt)
-	if q.splits > 0 || q.owed.Any() {
-		dst = append(dst, q.splits)
-	}
-	return q.owed.Append(dst)
+	dst = q.owed.Append(append(dst, q.splits))
+	return append(wire.AppendUvarints(dst, q.oldest.Began, q.oldest.Since, q.newest.Began, q.newest.Since), wire.Bit(q.deletions))
 }
 
 func decodeRemoteQuery(b []byte) (q remoteQuery, err error) {
@@ -36,6 +34,10 @@ func decodeRemoteQuery(b []byte) (q remoteQuery, err error) {
 	}
 	if len(r.Rest()) > 0 {
 		q.splits, q.owed = r.Byte(), replica.ReadDeferral(r)
+	}
+	if q.oldest, q.newest = q.limits, q.limits; len(r.Rest()) > 0 {
+		q.oldest, q.newest = replica.Start{Began: r.Uvarint(), Since: r.Uvarint()}, replica.Start{Began: r.Uvarint(), Since: r.Uvarint()}
+		q.deletions = r.Byte() != 0
 	}
 	return q, r.Err()
 }
@@ -88,7 +90,7 @@ func (a *Response) append(dst []byte) []byte {
 	for _, r := range a.Records {
 		dst = segment.AppendRecord(dst, r.Position, &r.Event)
 	}
-	return a.Owed.Append(dst)
+	return binary.AppendUvarint(a.Owed.Append(dst), a.Entry)
 }
 
 func DecodeResponse(b []byte) (a Response, err error) {
@@ -118,6 +120,8 @@ func DecodeResponse(b []byte) (a Response, err error) {
 		rest = rest[n:]
 	}
 	r = wire.NewBinaryReader(rest)
-	a.Owed = replica.ReadDeferral(r)
+	if a.Owed = replica.ReadDeferral(r); len(r.Rest()) > 0 {
+		a.Entry = r.Uvarint()
+	}
 	return a, r.Err()
 }

@@ -18,13 +18,14 @@ func TestRequestsAndResponsesComeBackAsTheyWere(t *testing.T) {
 	q := remoteQuery{
 		partition: 3, selectors: []string{"a", "b.*"}, start: 1, n: 2, position: 3, upTo: 4, limit: 5, required: 8, seen: []uint64{6, 9},
 		limits: replica.Start{Began: 8, Since: 10, Last: 9}, arrived: 11, exempt: []uint64{1}, owed: replica.Deferral{Until: 7, Unindexed: 6, Entry: 2},
+		oldest: replica.Start{Began: 1, Since: 2}, newest: replica.Start{Began: 3, Since: 4}, deletions: true,
 	}
 	if got, err := decodeRemoteQuery(q.append(nil)); err != nil || !reflect.DeepEqual(got, q) {
 		t.Errorf("question: got %+v, %v, want %+v", got, err, q)
 	}
 	f := Response{
 		Result: replica.Result{
-			Records: []*segment.Record{{Event: sampleEvent, Position: 42}}, UpTo: 42, End: true, Owed: replica.Deferral{Until: 45, Unindexed: 44, Entry: 3, Doubted: true},
+			Records: []*segment.Record{{Event: sampleEvent, Position: 42}}, Entry: 9, UpTo: 42, End: true, Owed: replica.Deferral{Until: 45, Unindexed: 44, Entry: 3, Doubted: true},
 			Gaps: []replica.Gap{{Topic: "a", Epoch: 1, From: 2, To: 3, Reason: protocol.GapDeleted, At: 4, Until: 5, Ended: 6, Lost: 7, Over: true}},
 		},
 		position: 5, seen: []uint64{6}, limits: replica.Start{Began: 8}, deleted: true,
@@ -46,4 +47,13 @@ func FuzzDecodeRemote(f *testing.F) {
 		_, _ = decodeRemoteQuery(b)
 		_, _ = DecodeResponse(b)
 	})
+}
+
+func TestARequestOfProtocol6HasOneStart(t *testing.T) {
+	q := remoteQuery{selectors: []string{"a.*"}, seen: []uint64{0}, limits: replica.Start{Began: 8, Since: 10}}
+	b := q.append(nil)
+	got, err := decodeRemoteQuery(b[:len(b)-5]) // without the bounds and the flag
+	if err != nil || got.oldest != q.limits || got.newest != q.limits {
+		t.Errorf("got %+v, %v, want %+v as both bounds", got, err, q.limits)
+	}
 }

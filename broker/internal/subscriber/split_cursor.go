@@ -2,6 +2,7 @@ package subscriber
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"github.com/pushd/pushd/broker/catalog"
@@ -35,7 +36,7 @@ func inheritPositions(current *catalog.Catalog, text *wire.Cursor) {
 func inheritRemoved(list removedMarks, parent uint16, s catalog.Split) removedMarks {
 	for _, m := range list {
 		if m.Partition == parent && !isDoubt(m) {
-			m.Partition, m.Position = s.Child, min(m.Position, s.Position)
+			m.Partition, m.Position, m.Began = s.Child, min(m.Position, s.Position), min(m.Began, s.Position)
 			if isDeferral(m) && m.Fingerprint>>markFlagBits < replica.FirstReplicaID {
 				m.Fingerprint &= markUnindexed // the child has its own log
 			}
@@ -90,16 +91,28 @@ func (r *readState) splitCursors(s catalog.Split) {
 			r.preparation.cancel()
 			r.preparation = nil
 		}
-		child := *c
-		child.partition, child.position, child.limits.Began = s.Child, min(c.position, s.Position), min(c.limits.Began, s.Position)
-		for _, side := range []partitionCursor{*c, child} {
-			members := slices.DeleteFunc(slices.Clone(c.members), func(i int) bool {
-				return !r.selectors[i].Pattern() && !routing.Shard(side.partition).Owns(r.selectors[i].String())
-			})
-			if len(members) > 0 {
-				r.addCursor(side, members)
-			}
+		for _, id := range []uint16{parent, s.Child} {
+			r.addSide(*c, routing.Shard(id), s)
 		}
+	}
+}
+
+// addSide adds a copy of a parent's cursor for those of its selectors that one side of a split has.
+func (r *readState) addSide(c partitionCursor, side catalog.Shard, s catalog.Split) {
+	own := func(members []int) []int {
+		return slices.DeleteFunc(slices.Clone(members), func(i int) bool { return !r.selectors[i].Pattern() && !side.Owns(r.selectors[i].String()) })
+	}
+	end, groups := uint64(math.MaxUint64), slices.Clone(c.startGroups(nil))
+	if side.Partition == s.Child {
+		end = s.Position
+	}
+	for i, g := range groups {
+		groups[i].Began, groups[i].members = min(g.Began, end), own(g.members)
+	}
+	c.partition, c.position = side.Partition, min(c.position, end)
+	if members := own(c.members); len(members) > 0 {
+		c.setStarts(groups)
+		r.addCursor(c, members)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -210,7 +211,7 @@ func (s *Subscription) unlock() {
 		return
 	}
 	c := r.cursors[0]
-	if c.fetch != nil || c.deleted || c.ended || c.limits.Any() || c.owed().Any() || slices.ContainsFunc(r.removed, isDoubt) {
+	if c.fetch != nil || c.deleted || c.ended || c.limits != (replica.Start{}) || c.owed().Any() || slices.ContainsFunc(r.removed, isDoubt) {
 		return
 	}
 	s.partition, s.position, s.offset = c.partition, c.position, r.seen[0]

@@ -3,14 +3,15 @@ package subscriber
 import (
 	"slices"
 
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/protocol"
 )
 
-// reportDeletion adds a gap without offsets for a deleted topic; see [SubscribeOptions].Deletions. It leaves out deletions
+// reportDeletion adds a gap without offsets for a deleted topic; see [Options].Deletions. It leaves out deletions
 // that precede the subscription, and those that the page reports as lost events.
-func (c *partitionCursor) reportDeletion(topic string, epoch uint64, b *page) {
-	if !c.reader.options.has(wantsDeletions) || c.position <= c.limits.Began {
+func (c *partitionCursor) reportDeletion(topic string, epoch, position uint64, b *page) {
+	if !c.reader.options.has(wantsDeletions) || c.wasLostBefore(&replica.Gap{Topic: topic, Until: position}) {
 		return
 	}
 	if !slices.ContainsFunc(b.Items, func(i Item) bool { return i.Gap != nil && i.Gap.Topic == topic && i.Gap.Reason == protocol.GapDeleted }) {
@@ -28,6 +29,6 @@ func (c *partitionCursor) reportRecreation(selector int, e *segment.Record, b *p
 	}
 	room := b.events
 	c.position, r.seen[selector] = e.Position-1, 0
-	c.reportDeletion(e.Topic, 0, b)
+	c.reportDeletion(e.Topic, 0, c.position, b)
 	c.position, b.events = e.Position, room
 }

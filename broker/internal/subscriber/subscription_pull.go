@@ -148,7 +148,7 @@ func (c *partitionCursor) pull(b *page) (end bool, err error) {
 			return false, nil // another node may return more than was asked for
 		}
 		for len(gaps) > 0 && gaps[0].At <= e.Position { // the event's cursor passes a gap at its own position
-			if err := c.giveGap(gaps, e.Position-1, b); err != nil {
+			if err := c.giveGap(gaps, e.Position-1, got.Entry, b); err != nil {
 				return false, err
 			}
 			gaps = gaps[1:]
@@ -156,14 +156,14 @@ func (c *partitionCursor) pull(b *page) (end bool, err error) {
 		c.give(e, b)
 	}
 	for ; len(gaps) > 0; gaps = gaps[1:] {
-		if err := c.giveGap(gaps, got.UpTo, b); err != nil {
+		if err := c.giveGap(gaps, got.UpTo, got.Entry, b); err != nil {
 			return false, err
 		}
 	}
 	b.events -= b.gaps // they leave less room for the next cursor
 	c.position, b.gaps = max(c.position, got.UpTo), 0
-	if got.End && upTo == 0 && c.position >= c.limits.Began {
-		c.limits = replica.Start{}                                       // the reader has passed all events that it did not ask for
+	if got.End && upTo == 0 && c.position >= c.limits.Began && !c.isStarting() {
+		c.limits, c.starts = replica.Start{}, nil                        // the reader has passed all events that it did not ask for
 		c.reader.removed = c.reader.removed.withoutDeferral(c.partition) // a doubted or edited one can lie beyond the end
 	}
 	return got.End, nil
@@ -181,7 +181,7 @@ func (c *partitionCursor) give(e *segment.Record, b *page) {
 		r.seen[i] = e.Offset
 	}
 	if e.IsDeletion() {
-		c.reportDeletion(e.Topic, e.Epoch, b)
+		c.reportDeletion(e.Topic, e.Epoch, e.Position, b)
 		return
 	}
 	if r.filtering.skips(e, b) {
@@ -194,24 +194,31 @@ func (c *partitionCursor) give(e *segment.Record, b *page) {
 
 // giveGap adds the first of some gaps, unless it is not for the reader. The cursor then stands at the last lost event,
 // so that a reader that comes back with it is not told again. But the cursor does not pass the next gap, nor UpTo,
-// where an event follows.
-func (c *partitionCursor) giveGap(gaps []replica.Gap, upTo uint64, b *page) error {
+// where an event follows. If that leaves it inside the gap, it gets a deferral with the log index entry, so that no
+// feed or lagging replica delivers the rest of the gap's events.
+func (c *partitionCursor) giveGap(gaps []replica.Gap, upTo, entry uint64, b *page) error {
 	g := gaps[0]
-	if _, named := c.Seen(g.Topic); c.limits.Hides(&g, named) || c.isCoveredBeyond(g.Topic, g.At, g.Until) {
+	if c.wasLostBefore(&g) || c.isCoveredBeyond(g.Topic, g.At, g.Until) {
 		return nil
 	}
 	r := c.reader
-	if r.options.has(failsOnGap) {
+	if r.options.has(failsOnGap) && !g.IsDeletionNotice() {
 		return protocol.EventsGone.Errorf("events %d to %d of %s are gone (%s); resume without on_gap=error, or use another start position", g.From, g.To, g.Topic, g.Reason)
 	}
 	if len(gaps) > 1 {
 		upTo = min(upTo, gaps[1].At-1)
 	}
-	c.position = max(c.position, min(g.Until, upTo))
+	if c.position = max(c.position, min(g.Until, upTo)); c.position < g.Until && g.To > 0 {
+		c.owe(replica.Deferral{Until: g.Until, Entry: entry})
+	}
 	if i, ok := r.indexOf(g.Topic); ok {
 		if r.seen[i] = g.To; g.Over && c.position >= g.Until {
 			r.seen[i] = 0 // it has seen nothing of the next epoch
 		}
+	}
+	if g.IsDeletionNotice() {
+		c.reportDeletion(g.Topic, g.Epoch, g.At, b)
+		return nil
 	}
 	b.gaps++
 	gap := &protocol.Gap{Topic: g.Topic, Epoch: g.Epoch, From: g.From, To: g.To, Reason: g.Reason}

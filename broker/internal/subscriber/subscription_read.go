@@ -22,6 +22,16 @@ func (c *partitionCursor) read(limit int, upTo uint64) (got replica.Result, ok b
 	return got, ok, nil
 }
 
+// source returns the local replica if it can serve the cursor. One that lags behind a start of -N cannot tell which
+// events were the last, nor one that lags behind a start or a deferral which were lost.
+func (c *partitionCursor) source() *replica.Replica {
+	p := c.reader.hub.node.Local(c.partition)
+	if p != nil && (c.isLimited() && !p.HasReached(c.lastStart().Began) || c.isAheadOf(p)) {
+		return nil
+	}
+	return p
+}
+
 func (c *partitionCursor) readReplica(p *replica.Replica, limit int, upTo uint64) (got replica.Result, ok bool, err error) {
 	c.cancelFetch()
 	if !c.agrees(p) {

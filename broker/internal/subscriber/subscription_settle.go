@@ -55,7 +55,7 @@ func (r *readState) beginIfSettled() bool {
 	}
 	for _, c := range r.cursors {
 		p := r.hub.node.Local(c.partition)
-		if p == nil && !c.beginAtFeed() || p != nil && !(p.HasReached(c.required()) && c.agrees(p) && !c.isOwedBeyond(p)) {
+		if p == nil && !c.beginAtFeed() || p != nil && !(p.HasReached(c.required()) && c.agrees(p) && !c.isAheadOf(p)) {
 			return false
 		}
 	}

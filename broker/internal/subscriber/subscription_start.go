@@ -149,7 +149,7 @@ func (r *readState) begin() bool {
 		}
 		alignStarts(r.cursors)
 		r.mergeCursors()
-		if r.extended && len(r.cursorText()) > MaxCursorText {
+		if r.extended && r.cursorText() != "" && r.encoder.oversized {
 			r.failed = protocol.BadRequest.Errorf("the added topics would make the cursor longer than %d characters, because earlier additions are still catching up; read without them until up_to_date is true, then add them", MaxCursorText)
 		}
 	}

@@ -1,0 +1,124 @@
+package replica
+
+import (
+	"math"
+
+	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/internal/internode"
+)
+
+// A partition's moment is its log time plus its policy sequence. It orders the entries that remove events without taking
+// a position, and is equal on all replicas. The broker's DESIGN.md shows how stamps and starts decide what is a gap.
+
+// Point is a place in the log that every replica passes.
+type Point struct {
+	Position uint64
+	Moment   int64
+}
+
+// point returns how far the replica is. p.mu is held.
+func (p *Replica) point() Point { return Point{p.position, p.momentAt(p.time)} }
+
+// momentAt returns the moment of a log time under the present policies.
+func (p *Replica) momentAt(logTime int64) int64 {
+	return logTime + int64(p.policies.logged.Load().sequence)
+}
+
+// usesMoments reports whether removals and starts are stamped from the log. Otherwise the replica's clock stamps them.
+func (p *Replica) usesMoments() bool { return p.policies.isLogged() && p.has(internode.Moments) }
+
+// stamper stamps the removals of one step of retention.
+type stamper struct {
+	logTime, moment int64
+	clock           int64 // 0 if moments are in use
+}
+
+// stamper returns a stamper for the present point. now is the replica's clock. p.mu is held.
+func (p *Replica) stamper(now int64) stamper {
+	s := stamper{logTime: p.time, moment: p.momentAt(p.time)}
+	if !p.usesMoments() {
+		s.clock = max(now, s.moment)
+	}
+	return s
+}
+
+// at returns the stamp of a removal that became due at a moment.
+func (s stamper) at(moment int64) topics.Removal { return topics.Removal(max(moment, s.clock)) }
+
+// entry returns the stamp of a removal that the last entry made due.
+func (s stamper) entry() topics.Removal { return s.at(s.moment) }
+
+// expiry returns the stamp of an event that had reached its max_age at a log time.
+func (s stamper) expiry(logTime int64) topics.Removal {
+	return s.at(s.moment - max(0, s.logTime-logTime-1))
+}
+
+// since returns [Start.Since] for a subscriber that starts now. p.mu is held.
+func (p *Replica) since() uint64 {
+	if p.usesMoments() {
+		return topics.SinceAfter(p.point().Moment)
+	}
+	return uint64(p.now().UnixNano())
+}
+
+// hasMoment reports whether a start is a point that this replica can reach.
+func (p *Replica) hasMoment(s Start) bool {
+	return topics.IsMoment(s.Since) && (p.policies.guarded || p.policies.isLogged())
+}
+
+// lacksStart reports whether the replica has yet to reach a start's point. p.mu is held.
+func (p *Replica) lacksStart(s Start) bool {
+	return p.position < s.Began || p.hasMoment(s) && topics.Earlier(uint64(p.point().Moment+1), s.Since)
+}
+
+// orderStart makes a query's oldest start comparable with this replica's stamps. If it cannot, no stamp precedes the start,
+// and it returns false. p.mu is held.
+func (p *Replica) orderStart(q *Query) (ordered bool) {
+	switch {
+	case q.Newest.Since == 0:
+	case p.lacksStart(q.Newest), !p.hasMoment(q.Newest) && p.usesMoments():
+		q.Oldest.Since = 0
+		return false
+	case q.Oldest.Began == p.position && q.Oldest.Since == topics.SinceAfter(p.point().Moment) && p.hasMoment(q.Oldest):
+		q.Oldest.Since = math.MaxUint64 // the log stands where it started, so even a late stamp precedes it
+	}
+	return true
+}
+
+// isSettled reports whether the replica has completed the removals that a query depends on: those behind a deferral, and
+// those due before a start. A subscriber could otherwise get an event that was in a gap, or whose successors are in none.
+func (p *Replica) isSettled(q *Query) bool {
+	if !q.Owed.Any() && !p.hasMoment(q.Newest) {
+		return true
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	r := p.policies
+	switch {
+	case !q.Owed.Any() && r.settled != 0 && !topics.Earlier(r.settled, q.Newest.Since):
+		return true
+	case r.inPass || len(r.pending) > 0:
+		return false
+	}
+	return r.held() || p.aging.begun && p.aging.policies == r.current().PoliciesID() && p.aging.due >= p.time
+}
+
+// settleTopic completes the removals that are due in one topic, without a pass over the others.
+func (p *Replica) settleTopic(name string) {
+	p.mu.RLock()
+	t := p.topics.Lookup(name)
+	due := p.policies.isLogged() && t != nil && t.Exists() && t.Events() > 0 && len(p.policies.pending) > 0
+	if !due && t != nil && p.policies.logged.Load().active && (!p.aging.begun || p.aging.due < p.time || p.policies.inPass) {
+		p.eachOf(t, t.RetainedAfter(), func(s *segment.Segment, i int) bool {
+			due = t.Limits == nil || t.Limits.Policies != p.policies.current().PoliciesID() || s.Time(i)+int64(t.Limits.Age) < p.time
+			return false
+		})
+	}
+	p.mu.RUnlock()
+	if due {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.policies.enforce(p.topics.Find(name))
+	}
+}
