@@ -1,0 +1,52 @@
+// Package gaptest tests that loss is never silent. It runs three storage nodes and an edge node in fake time, through
+// the exported API of package broker, and compares what subscribers receive with a model of the log.
+//
+// # Violations
+//
+//	silent     an offset is neither delivered nor inside a gap
+//	after-gap  an offset is delivered after a gap that covered it
+//	false      a gap names an epoch of which the subscriber has missed nothing
+//	wrong      an event or a gap contradicts the log
+//	repeat     an event is delivered twice or out of order
+//	unwanted   an event precedes the subscriber's start
+//	notice     a subscriber with deletions=1 does not learn that a topic is deleted
+//	stall      paging makes no progress
+//	rejected   a node rejects a cursor that a node has issued
+//	size       an up-to-date cursor holds more than positions
+//
+// Gaps may overlap and include delivered events. A gap may be needless only for events that a replica has removed ahead
+// of its log, or that precede a lost quorum which the subscriber crosses. Only in such histories may a gap be late and
+// of unknown range. A subscriber that started before peer protocol 7 may get needless gaps too.
+//
+// # Scripts
+//
+// A script has one command per line, each followed by its output after "> ". TestScripts runs those in testdata, or
+// the file in PUSHD_SCRIPT. TestHistories draws random ones, and prints a failure as a minimal script.
+// The choice of the partition that a page begins with is random, so a failure after a split may take several runs.
+// The leader is n1, the followers are n2 and n3, and the fourth node is edge. "a x3" stands for "a a a", and
+// "a.{1..3}" for "a.1 a.2 a.3".
+//
+//	publish TOPIC...                 one batch
+//	delete TOPIC, purge TOPIC...     purge needs topics that are empty or deleted
+//	policy PATTERN [max-events=N] [max-age=D]
+//	age D, skew NODE D               set all clocks forward, or one clock off
+//	wait D                           let background work run, which it does every 250ms
+//	roll                             end the active segments, so that they can be compacted
+//	pause NODE, resume NODE          a follower stops applying entries, the edge stops receiving its feeds
+//	apply NODE N                     a paused follower applies N entries
+//	run-ahead NODE                   a follower pauses, and copies the leader's removals as with a full disk
+//	install NODE                     a follower gets the leader's snapshot
+//	elect NODE, restart NODE, split PARTITIONS
+//	protocol VERSION                 the peer protocol that all nodes speak; 7 at first
+//	lose-quorum NODE                 recover from what this node has applied
+//	watch SELECTOR...                the edge's feeds carry these topics
+//	subscribe NAME START SELECTOR... [on-gap=error] [deletions=1]
+//	select NAME SELECTOR...          change the selectors for the next read
+//	copy NAME NEW                    another subscriber with the same cursor
+//	poll NAME NODE                   read one page with a new subscription
+//	stream NAME NODE                 the same, but the subscription stays open
+//	add NAME NODE SELECTOR...        add one selector at a time, and poll after each
+//	drain NAME NODE [busy=TOPIC]     resume all nodes and poll to the end; busy gets an event before each page
+//
+// Reads take limit=N, take=N to resume from the cursor of the Nth item, and print=count to count events.
+package gaptest

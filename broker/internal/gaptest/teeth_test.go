@@ -1,0 +1,106 @@
+package gaptest
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// plantedBugs violate the rules of broker/DESIGN.md. Each replaces some text that stands once in a file below broker.
+var plantedBugs = []struct{ name, file, text, with, finds string }{
+	{
+		"rule 1: clocks stamp starts and removals", "internal/replica/moment.go",
+		"return p.policies.isLogged() && p.has(internode.Moments)", "return false && p.has(internode.Moments)", "silent|false",
+	},
+	{
+		"rule 1: a policy does not advance the moment", "internal/replica/moment.go",
+		"return logTime + int64(p.policies.logged.Load().sequence)", "return logTime", "silent|after-gap",
+	},
+	{
+		"rule 2: a follower serves a start that it has not reached", "internal/replica/deferral.go",
+		" || p.lacksStart(start)", "", "silent",
+	},
+	{
+		"rule 2: a start does not complete the removals that are due", "internal/replica/moment.go",
+		"if !q.Owed.Any() && !p.hasMoment(q.Newest) {", "if !q.Owed.Any() {", "silent",
+	},
+	{
+		"rule 3: a feed serves a cursor whose start applies", "internal/subscriber/cursor_deferral.go",
+		"|| c.isStarting() ||", "|| c.lastStart().Last > 0 ||", "silent",
+	},
+	{
+		"rule 4: a cursor inside a gap has no deferral", "internal/subscriber/subscription_pull.go",
+		"c.position < g.Until && g.To > 0 {", "false {", "after-gap",
+	},
+	{
+		"rule 5: a purge is stamped with its position", "topics/tombstones.go",
+		"t.EmptiedAt(at)", "at", "silent|false",
+	},
+	{
+		"rule 6: a replica that is ahead of its log serves subscribers", "internal/replica/retention_lagging.go",
+		"return p.hold.Load() != nil", "return false", "silent|after-gap",
+	},
+	{
+		"rule 6: it waits for the leader's position only", "internal/replica/retention_lagging.go",
+		" && p.point().Moment >= h.until.Moment", "", "silent|after-gap",
+	},
+	{
+		"rule 7: merged selectors share the oldest start", "internal/subscriber/cursor_starts.go",
+		"if !hides(group.Start) && (c.starts == nil ||", "if !hides(group.Start) && (true ||", "false",
+	},
+	{
+		"rule 7: a removed selector forgets its start", "internal/subscriber/cursor_starts.go",
+		"if !hides(startOfRemoved(m)) {", "if false && !hides(startOfRemoved(m)) {", "silent",
+	},
+}
+
+const teethHistories = "3000" // within which each bug must be found
+
+// TestHistoriesFindPlantedBugs checks that each bug still has its place. With PUSHD_TEETH, it builds the package with
+// one bug at a time, and requires TestHistories to fail.
+func TestHistoriesFindPlantedBugs(t *testing.T) {
+	for _, bug := range plantedBugs {
+		t.Run(bug.name, func(t *testing.T) {
+			path, err := filepath.Abs(filepath.Join("../..", bug.file))
+			if err != nil {
+				t.Fatal(err)
+			}
+			text, err := os.ReadFile(path)
+			if n := strings.Count(string(text), bug.text); err != nil || n != 1 {
+				t.Fatalf("%s has %q %d times (%v), want once: plant the bug where the code is now", bug.file, bug.text, n, err)
+			}
+			if os.Getenv("PUSHD_TEETH") == "" {
+				return
+			}
+			out := runWith(t, path, strings.Replace(string(text), bug.text, bug.with, 1))
+			found := regexp.MustCompile(`seed \d+: WRONG: (` + bug.finds + `): .*`).FindString(out)
+			if found == "" {
+				t.Errorf("got no violation of the kind %s:\n%s", bug.finds, out)
+			}
+			t.Log(found)
+		})
+	}
+}
+
+// runWith returns the output of TestHistories with another text for one source file.
+func runWith(t *testing.T, path, text string) string {
+	dir := t.TempDir()
+	patched, overlay := filepath.Join(dir, "patched.go"), filepath.Join(dir, "overlay.json")
+	replace, err := json.Marshal(map[string]any{"Replace": map[string]string{path: patched}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, content := range map[string]string{patched: text, overlay: string(replace)} {
+		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd := exec.Command("go", "test", "-count=1", "-vet=off", "-timeout", "5m", "-overlay", overlay, "-run", "^TestHistories$", ".")
+	cmd.Env = append(os.Environ(), "PUSHD_SEED=1", "PUSHD_HISTORIES="+teethHistories)
+	out, _ := cmd.CombinedOutput() // the caller looks for the violation
+	return string(out)
+}

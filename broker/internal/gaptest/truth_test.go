@@ -1,0 +1,189 @@
+package gaptest
+
+import (
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/command"
+)
+
+const never = math.MaxInt
+
+// truth says which events exist and when each became due for removal. It reads the logs, and asks no replica.
+type truth struct {
+	serial     int // of the last entry
+	entries    []entry
+	routing    catalog.Routing
+	partitions []partitionTruth
+	epochs     map[string][]*epoch // by topic, oldest first
+	events     map[int]*event      // by id
+	lostQuorum int                 // serial number of the last entry that continues without a quorum; 0: none
+
+	early    map[int]bool // ids of events that a replica has removed ahead of its log
+	doubtful bool         // some removal does not follow from the log, so gaps of unknown range are legitimate
+}
+
+type partitionTruth struct {
+	position uint64
+	time     int64
+	policies *catalog.Catalog
+	active   bool
+}
+
+type epoch struct {
+	topic     string
+	partition uint16
+	numbers   []uint64 // its first position, and that of each lost quorum that renumbered it
+	events    []*event
+	removed   int // how many of them are due
+	limits    catalog.Limits
+
+	lastPosition uint64
+	deleted      int // serial number; 0: it is not
+	purged       bool
+}
+
+type event struct {
+	id          int // the payload; ids ascend in each topic
+	epoch       *epoch
+	offset      int
+	time        int64
+	stored, due int // serial numbers
+}
+
+func newTruth() *truth {
+	return &truth{
+		routing: catalog.Routing{Base: 1}, partitions: []partitionTruth{{policies: &catalog.Catalog{}}},
+		epochs: map[string][]*epoch{}, events: map[int]*event{}, early: map[int]bool{},
+	}
+}
+
+// truncated returns the truth without the entries that follow a serial number in each partition.
+func (t *truth) truncated(last []int) *truth {
+	rest := newTruth()
+	for _, e := range t.entries {
+		if e.serial <= last[e.partition] {
+			rest.apply(e)
+		}
+	}
+	rest.serial, rest.early, rest.doubtful = t.serial, t.early, true
+	return rest
+}
+
+func (t *truth) apply(e entry) {
+	c, err := command.Decode(e.data, nil)
+	must(err)
+	t.serial, t.entries = e.serial, append(t.entries, e)
+	p := &t.partitions[e.partition]
+	p.time = max(p.time, c.Time)
+	switch c.Kind {
+	case command.Publish:
+		for _, q := range c.Proposals {
+			t.publish(e.partition, q.Event.Topic, number(string(q.Event.Data)))
+		}
+	case command.Delete:
+		if open := t.open(c.Topic); open != nil {
+			p.position++
+			open.deleted, open.lastPosition = e.serial, p.position
+		}
+	case command.Forget:
+		for _, u := range c.Unused {
+			if last := t.last(u.Name); last.lastPosition == u.LastPosition {
+				last.purged = true
+			}
+		}
+	case command.SetPolicies:
+		p.policies, p.active = p.policies.EditPolicies(c.Policies.Edits, p.policies), !c.Policies.Suspended
+		t.each(e.partition, func(o *epoch) { o.limits = p.policies.LimitsOf(o.topic) })
+	case command.LoseQuorum:
+		p.position, p.active, t.lostQuorum = p.position+c.Leap, false, e.serial
+		t.each(e.partition, func(o *epoch) { o.numbers = append(o.numbers, p.position) })
+	case command.Split:
+		if c.Split.Phase == command.SplitCommit {
+			t.split(e.partition)
+		}
+	}
+	t.each(e.partition, t.expire)
+}
+
+func (t *truth) publish(partition uint16, topic string, id int) {
+	p, e := &t.partitions[partition], t.open(topic)
+	if p.position++; e == nil {
+		e = &epoch{topic: topic, partition: partition, numbers: []uint64{p.position}, limits: p.policies.LimitsOf(topic)}
+		t.epochs[topic] = append(t.epochs[topic], e)
+	}
+	t.events[id] = &event{id: id, epoch: e, offset: len(e.events) + 1, time: p.time, stored: t.serial, due: never}
+	e.events, e.lastPosition = append(e.events, t.events[id]), p.position
+}
+
+func (t *truth) expire(e *epoch) {
+	p := t.partitions[e.partition]
+	for _, oldest := range e.events[e.removed:] {
+		exceeds := uint64(len(e.events)-e.removed) > e.limits.Events || oldest.time+int64(e.limits.Age) < p.time
+		if e.deleted == 0 && !e.purged && !(p.active && exceeds) {
+			return
+		}
+		oldest.due = t.serial
+		e.removed++
+	}
+}
+
+func (t *truth) split(parent uint16) {
+	t.routing.Splits++
+	t.partitions = append(t.partitions, t.partitions[parent])
+	t.each(parent, func(e *epoch) { e.partition = t.routing.PartitionOf(e.topic) })
+}
+
+// noteRemovedEarly records that a replica at a serial number may have removed all that is due by now.
+func (t *truth) noteRemovedEarly(partition uint16, serial int) {
+	t.doubtful = true
+	for id, e := range t.events {
+		if e.epoch.partition == partition && e.stored <= serial && e.due > serial && e.due != never {
+			t.early[id] = true
+		}
+	}
+}
+
+func (t *truth) each(partition uint16, visit func(*epoch)) {
+	for _, list := range t.epochs {
+		for _, e := range list {
+			if e.partition == partition {
+				visit(e)
+			}
+		}
+	}
+}
+
+// last returns a topic's newest epoch, nil if it has none.
+func (t *truth) last(topic string) *epoch {
+	if list := t.epochs[topic]; len(list) > 0 {
+		return list[len(list)-1]
+	}
+	return nil
+}
+
+// open returns the epoch that a topic's next event joins, nil if it begins one.
+func (t *truth) open(topic string) *epoch {
+	if e := t.last(topic); e != nil && e.deleted == 0 && !e.purged {
+		return e
+	}
+	return nil
+}
+
+// find returns the epoch that a gap names, nil if there is none.
+func (t *truth) find(topic string, number uint64) *epoch {
+	for _, e := range slices.Backward(t.epochs[topic]) {
+		if slices.Contains(e.numbers, number) {
+			return e
+		}
+	}
+	return nil
+}
+
+func number(text string) int {
+	n, err := strconv.Atoi(text)
+	must(err)
+	return n
+}
