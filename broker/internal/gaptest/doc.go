@@ -16,7 +16,7 @@
 //
 // Gaps may overlap and include delivered events. A gap may be needless only for events that a replica has removed ahead
 // of its log, or that precede a lost quorum which the subscriber crosses. Only in such histories may a gap be late and
-// of unknown range. A subscriber that started before peer protocol 7 may get needless gaps too.
+// of unknown range. A start or removal from before peer protocol 7 may cause needless gaps too.
 //
 // # Scripts
 //

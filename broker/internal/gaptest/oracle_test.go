@@ -140,10 +140,10 @@ func (l *ledger) missing(events []*event, serial int) (list []*event) {
 	return list
 }
 
-// isUncertain reports whether a gap may be needless: a replica has removed the event ahead of its log, or the
+// isUncertain reports whether a gap may be needless: the event's removal may have a late stamp, or the
 // log that the subscriber started in has been truncated.
 func (o *oracle) isUncertain(l *ledger, e *event) bool {
-	return o.truth.early[e.id] || o.crossesLostQuorum(l) && e.stored < o.truth.lostQuorum
+	return o.truth.rounded[e.id] || o.crossesLostQuorum(l) && e.stored < o.truth.lostQuorum
 }
 
 func (o *oracle) crossesLostQuorum(l *ledger) bool { return l.serial < o.truth.lostQuorum }

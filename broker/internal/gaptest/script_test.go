@@ -163,7 +163,7 @@ func (w *world) execute(line string) {
 	case "wait":
 		time.Sleep(duration(a.words[0]))
 	case "protocol":
-		w.version.Store(uint32(number(a.words[0])))
+		w.setProtocol(uint32(number(a.words[0])))
 	case "roll":
 		w.roll()
 	case "split":

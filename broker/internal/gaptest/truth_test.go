@@ -21,7 +21,7 @@ type truth struct {
 	events     map[int]*event      // by id
 	lostQuorum int                 // serial number of the last entry that continues without a quorum; 0: none
 
-	early    map[int]bool // ids of events that a replica has removed ahead of its log
+	rounded  map[int]bool // ids of events whose removal may have a late stamp
 	doubtful bool         // some removal does not follow from the log, so gaps of unknown range are legitimate
 }
 
@@ -56,7 +56,7 @@ type event struct {
 func newTruth() *truth {
 	return &truth{
 		routing: catalog.Routing{Base: 1}, partitions: []partitionTruth{{policies: &catalog.Catalog{}}},
-		epochs: map[string][]*epoch{}, events: map[int]*event{}, early: map[int]bool{},
+		epochs: map[string][]*epoch{}, events: map[int]*event{}, rounded: map[int]bool{},
 	}
 }
 
@@ -68,7 +68,7 @@ func (t *truth) truncated(last []int) *truth {
 			rest.apply(e)
 		}
 	}
-	rest.serial, rest.early, rest.doubtful = t.serial, t.early, true
+	rest.serial, rest.rounded, rest.doubtful = t.serial, t.rounded, true
 	return rest
 }
 
@@ -141,8 +141,15 @@ func (t *truth) noteRemovedEarly(partition uint16, serial int) {
 	t.doubtful = true
 	for id, e := range t.events {
 		if e.epoch.partition == partition && e.stored <= serial && e.due > serial && e.due != never {
-			t.early[id] = true
+			t.rounded[id] = true
 		}
+	}
+}
+
+// noteUpgrade records that the removals so far are stamped by the replicas' clocks.
+func (t *truth) noteUpgrade() {
+	for id, e := range t.events {
+		t.rounded[id] = t.rounded[id] || e.due != never
 	}
 }
 

@@ -71,6 +71,12 @@ func (w *world) apply(n *node, entries int) {
 	}
 }
 
+func (w *world) setProtocol(version uint32) {
+	if w.version.Swap(version) < momentsVersion {
+		w.truth.noteUpgrade()
+	}
+}
+
 func (w *world) elect(n *node) {
 	n.resume()
 	w.leader.Store(n)
