@@ -157,9 +157,10 @@ chaos:
 	PUSHD_CHAOS=long $(GO) test -count=1 -timeout 60m -run 'Chaos|Failover|Growth|CutOff|PresenceHeals|BadNetworks|Release1|Aged|Split' -v ./integration
 	cd cmd/pushd/node && PUSHD_SEEDS=10000 $(GO) test -count=1 -timeout 180m -run Survive
 	PUSHD_CHAOS=long $(GO) test -count=1 -timeout 20m -run Chaos ./cluster/presence
+	PUSHD_HISTORIES=10000 $(GO) test -count=1 -timeout 30m -run 'Histories$$' ./broker/internal/gaptest
 
 teeth:
-	PUSHD_TEETH=1 $(GO) test -count=1 -timeout 60m -run PlantedBugs -v ./cmd/pushd/node
+	PUSHD_TEETH=1 $(GO) test -count=1 -timeout 60m -run PlantedBugs -v ./cmd/pushd/node ./broker/internal/gaptest
 
 soak:
 	CGO_ENABLED=1 PUSHD_SOAK=10m $(GO) test -race -count=1 -timeout 40m -run Soak -v ./edge

@@ -22,7 +22,7 @@ import (
 )
 
 // deadline limits each wait of a test, and the life of its connections. It is long, because the machine may be busy.
-const deadline = 2 * time.Minute
+const deadline = time.Minute
 
 // memoryLog is a log with one replica: proposed entries are applied at once.
 type memoryLog struct {

@@ -218,7 +218,7 @@ func customerEndpoint(t *testing.T) (url string, next func(secret string) string
 		var got request
 		select {
 		case got = <-requests:
-		case <-time.After(readyWithin):
+		case <-time.After(slowWithin):
 			t.Fatal("got no delivery, want one")
 		}
 		if err := client.VerifyWebhook(secret, got.header, got.body, time.Now()); err != nil {

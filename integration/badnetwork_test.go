@@ -146,7 +146,7 @@ play(Client, location.origin);
 
 // play has the faults begin and end, and events published all the while.
 func (g *badGame) play() {
-	g.await("is open", readyWithin, func(c *badCase) bool { return c.open })
+	g.await("is open", slowWithin, func(c *badCase) bool { return c.open })
 	g.publish(g.plan.Events.Before)
 	g.awaitEvents()
 	for _, c := range g.cases {

@@ -147,9 +147,9 @@ func devTools(said io.Reader) (string, error) {
 		if at != "" {
 			return at, nil
 		}
-	case <-time.After(readyWithin):
+	case <-time.After(slowWithin):
 	}
-	return "", fmt.Errorf("it did not say where its DevTools listen within %v", readyWithin)
+	return "", fmt.Errorf("it did not say where its DevTools listen within %v", slowWithin)
 }
 
 // devTarget is a tab as DevTools describe it.

@@ -33,7 +33,7 @@ func testClientPages(t *testing.T, nodes []*process) {
 			if text != "ok" {
 				t.Fatal(text)
 			}
-		case <-time.After(2 * readyWithin):
+		case <-time.After(2 * slowWithin):
 			t.Fatal("the page reports nothing")
 		}
 	}

@@ -43,7 +43,7 @@ func TestForeignClientsGetEachEventOnce(t *testing.T) {
 	}
 	want := func(events ...string) {
 		t.Helper()
-		late := time.After(readyWithin)
+		late := time.After(slowWithin)
 		for slices.ContainsFunc(clients, func(c string) bool { return len(got[c]) < len(events) }) {
 			select {
 			case line := <-lines:

@@ -300,7 +300,7 @@ func (p *guidePage) shell(where, text string, refusal bool) *transcript {
 	out := &transcript{said: p.said}
 	p.outputs = append(p.outputs, out)
 	cmd := p.command(text, out)
-	late := time.AfterFunc(readyWithin, func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+	late := time.AfterFunc(slowWithin, func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
 	err := cmd.Run()
 	late.Stop()
 	const refused = 22 // curl's exit code for a status of 400 and more

@@ -325,7 +325,7 @@ func (v *traveller) agent(do []string) {
 
 // command runs a command of pushctl at a node. The exit code stands before what it prints, unless that is 0.
 func (v *traveller) command(s step, do []string, at *process) (string, error) {
-	ctx, cancel := context.WithTimeout(v.t.Context(), 2*readyWithin)
+	ctx, cancel := context.WithTimeout(v.t.Context(), 2*slowWithin)
 	cmd := exec.CommandContext(ctx, binary, do...)
 	cmd.Dir = v.dir
 	cmd.Env = append(os.Environ(), "PUSHD_SERVER="+v.cluster.known[at.name], "PUSHD_TOKEN="+v.cluster.token)
@@ -333,7 +333,7 @@ func (v *traveller) command(s step, do []string, at *process) (string, error) {
 	if s.stays {
 		v.last = &transcript{said: make(chan struct{}, 1)}
 		cmd.Stdout, cmd.Stderr = v.last, &v.last.errors
-		cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, readyWithin
+		cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, slowWithin
 		if err := cmd.Start(); err != nil {
 			v.t.Fatal(err)
 		}
@@ -366,7 +366,7 @@ var headerWord = regexp.MustCompile(`^[A-Z][A-Za-z-]+:`)
 
 // request does METHOD PATH HEADER:VALUE… BODY. It reads the answer until that has what the step wants.
 func (v *traveller) request(s step, do []string, at *process) (string, error) {
-	ctx, cancel := context.WithTimeout(v.t.Context(), readyWithin)
+	ctx, cancel := context.WithTimeout(v.t.Context(), slowWithin)
 	defer cancel()
 	address := do[1]
 	if strings.HasPrefix(address, "/") {

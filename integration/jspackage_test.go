@@ -88,7 +88,7 @@ func testExample(t *testing.T, b *browser, node *process, dir, page string) {
 	tab := b.newTab(t, site.URL+"/"+page)
 	waitReaders(node, 1)
 	node.store("hello", "question "+page)
-	for late := time.After(readyWithin); ; {
+	for late := time.After(slowWithin); ; {
 		var text string
 		select {
 		case text = <-shown:

@@ -47,6 +47,9 @@ func run(m *testing.M) int {
 	}()
 	_ = flag.Set("test.parallel", fmt.Sprint(2*runtime.GOMAXPROCS(0))) // unless the command line says more: clusters wait more than they compute
 	flag.Parse()
+	if longChaos() || flag.Lookup("test.bench").Value.String() != "" {
+		readyWithin, httpClient.Timeout = slowWithin, slowWithin
+	}
 	if binary = os.Getenv(binaryVariable); binary != "" || testing.Short() {
 		return m.Run()
 	}
@@ -68,9 +71,12 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// readyWithin bounds every wait for a node; generous, since the machine that
-// runs the tests may be busy with others.
-const readyWithin = 2 * time.Minute
+// slowWithin bounds a whole program that a test runs, such as a compiler, a browser or a page of the guide.
+const slowWithin = 2 * time.Minute
+
+// readyWithin bounds every wait for a node. A wait usually takes under a second; the rest is for a busy machine. Long
+// runs and benchmarks, which move much more data, raise it to slowWithin.
+var readyWithin = 30 * time.Second
 
 // process is one running pushd node.
 type process struct {

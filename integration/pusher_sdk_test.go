@@ -24,7 +24,7 @@ func TestPusherSDKsWorkBehindNginxWhileNodesFail(t *testing.T) {
 	copyFiles(t, "testdata/pusher", dir, "sdks.mjs", "backend.mjs", "page.html")
 	copyFiles(t, "../protocol/js", dir, "pusher-recovery.js", "package.json")
 	nodes := startCluster(t, 3, "--pusher-app", "1001:key:secret", "--webhook-allow-private", "--webhook-allow-http")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*readyWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*slowWithin)
 	defer cancel()
 	script := exec.CommandContext(ctx, tool.Find(t, "node"), "sdks.mjs", startGeneratedNginx(t, nodes).client)
 	log := &tailBuffer{}

@@ -10,6 +10,9 @@ import (
 // acceptingStale lets a GET with stale=1 be served from this node's state, even if the node is not current.
 func acceptingStale(get Handler) Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
+		if r.URL.RawQuery == "" {
+			return get(w, r)
+		}
 		switch stale := r.URL.Query().Get("stale"); stale {
 		case "", "0", "false":
 			return get(w, r)

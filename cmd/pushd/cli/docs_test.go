@@ -78,6 +78,10 @@ func writeCommand(b *strings.Builder, level, parent string, c *cli.Command, know
 		fmt.Fprintf(b, "\n```text\n%s\n```\n", text)
 	}
 	flags := c.Flags
+	flags = slices.DeleteFunc(slices.Clone(flags), func(f cli.Flag) bool {
+		_, unlisted := f.(unlistedFlag)
+		return unlisted
+	})
 	if slices.ContainsFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == "cluster-key-file" }) && len(flags) >= len(nodeFlags()) {
 		b.WriteString("\nIts flags are the [settings](configuration.md) of a node.\n")
 		known = append(flagNamesOf(nodeFlags()), known...)
