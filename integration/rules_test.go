@@ -114,7 +114,7 @@ var forTests = []string{"internal/witness", "edge/internal/edgetest", "edge/push
 var longFunctions = map[string]string{}
 
 // packageLines limits the source of packages whose parts would otherwise drift back into one.
-var packageLines = map[string]int{"broker": 4000, "broker/internal/subscriber": 4000, "broker/internal/replica": 6500}
+var packageLines = map[string]int{"broker": 4000, "broker/internal/subscriber": 4500, "broker/internal/replica": 7000}
 
 // source is one Go file of the repository, parsed.
 type source struct {

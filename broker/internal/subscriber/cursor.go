@@ -14,17 +14,17 @@ import (
 // partition, and more while selectors that began elsewhere catch up. Cursors that meet are merged.
 type partitionCursor struct {
 	reader    *readState
-	partition uint16
 	position  uint64              // the reader has read everything up to here
 	members   []int               // indices of the selectors that the cursor is for, ascending
 	selectors []protocol.Selector // the same selectors
 	start     *wire.Start         // where to begin; nil once position is known
 	limits    replica.Start       // of all its selectors, unless starts is set
-	starts    []startGroup        // nil unless its selectors have different starts
-	started   bool                // the position came from a start, not from a cursor text
-	deleted   bool                // another node has said that all topics of the cursor are deleted
-	ended     bool                // the last read includes or follows the end of each of its topics
-	fetch     *fetch              // a request to another node that is not answered, or whose answer is not used up; nil if there is none
+	starts    *[]startGroup       // nil unless its selectors have different starts; a pointer keeps idle subscribers small
+	partition uint16
+	started   bool   // the position came from a start, not from a cursor text
+	deleted   bool   // another node has said that all topics of the cursor are deleted
+	ended     bool   // the last read includes or follows the end of each of its topics
+	fetch     *fetch // a request to another node that is not answered, or whose answer is not used up; nil if there is none
 }
 
 // addCursor adds a cursor for some of the reader's selectors.
@@ -52,9 +52,9 @@ func (c *partitionCursor) follow(members []int) {
 }
 
 // query returns the query for the events after the cursor.
-func (c *partitionCursor) query(limit int, upTo uint64) *replica.Query {
+func (c *partitionCursor) query(limit int, upTo uint64) replica.Query {
 	oldest, newest := c.startBounds()
-	return &replica.Query{
+	return replica.Query{
 		After: c.position, UpTo: upTo, Limit: limit, Topic: replica.OnlyTopic(c.selectors), Selectors: c.selectors, Scope: c,
 		Oldest: oldest, Newest: newest, Last: c.lastStart(), Deletions: c.reader.options.has(wantsDeletions), Owed: c.owed(),
 	}

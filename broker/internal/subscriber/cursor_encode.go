@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -128,30 +129,44 @@ func (e *cursorEncoder) describe(r *readState) wire.Cursor {
 	var exempt wire.MarkSet
 	e.places = e.places[:0]
 	for n, c := range r.cursors {
-		c.dropPassedStarts()
-		hasSiblings := c.starts != nil || n > 0 && r.cursors[n-1].partition == c.partition || n+1 < len(r.cursors) && r.cursors[n+1].partition == c.partition
-		var room [1]startGroup
-		for _, g := range c.startGroups(room[:]) {
-			start := g.At(c.position)
-			place := wire.PartitionCursor{Partition: c.partition, Position: c.position, Began: start.Began, Since: start.Since, Last: start.Last}
-			var members wire.MarkSet
-			for n := 0; n < len(g.members) && (hasSiblings || place.Last > 0); n++ {
-				mark := e.markOf[g.members[n]]
-				if members.Add(mark); place.Last > 0 && !r.limited.Has(mark) {
-					exempt.Add(mark)
-				}
+		if c.dropPassedStarts(); c.starts != nil {
+			for _, g := range *c.starts {
+				e.addPlace(c, &g.Start, g.members, true, &exempt)
 			}
-			if hasSiblings {
-				place.SetMarks(members)
-			}
-			e.places = append(e.places, place)
+			continue
 		}
+		hasSiblings := n > 0 && r.cursors[n-1].partition == c.partition || n+1 < len(r.cursors) && r.cursors[n+1].partition == c.partition
+		e.addPlace(c, &c.limits, c.members, hasSiblings, &exempt)
 	}
-	if !slices.IsSortedFunc(e.places, compareEncoded) {
+	if len(e.places) > 1 && !slices.IsSortedFunc(e.places, compareEncoded) {
 		slices.SortFunc(e.places, compareEncoded)
 	}
-	r.removed = r.removed.ahead(r.cursors)
+	if len(r.removed) > 0 {
+		r.removed = r.removed.ahead(r.cursors)
+	}
 	return wire.Cursor{Marks: e.marks, Partitions: e.places, Exempt: exempt, Removed: r.removed}
+}
+
+// addPlace adds the position of those of a cursor's selectors that share a start. It adds those that -N does not limit to
+// exempt.
+func (e *cursorEncoder) addPlace(c *partitionCursor, start *replica.Start, members []int, hasSiblings bool, exempt *wire.MarkSet) {
+	e.places = append(e.places, wire.PartitionCursor{Partition: c.partition, Position: c.position})
+	place := &e.places[len(e.places)-1]
+	if start.At(c.position).Began != 0 {
+		place.Began, place.Since, place.Last = start.Began, start.Since, start.Last
+	}
+	if !hasSiblings && place.Last == 0 {
+		return
+	}
+	var marks wire.MarkSet
+	for _, i := range members {
+		if marks.Add(e.markOf[i]); place.Last > 0 && !c.reader.limited.Has(e.markOf[i]) {
+			exempt.Add(e.markOf[i])
+		}
+	}
+	if hasSiblings {
+		place.SetMarks(marks)
+	}
 }
 
 // narrow reduces a cursor to what nodes before protocol 5 can read. Resuming from it may repeat events, but skips none.

@@ -21,7 +21,7 @@ type startGroup struct {
 // startGroups returns the cursor's selectors by start. room spares the allocation if there is only one group.
 func (c *partitionCursor) startGroups(room []startGroup) []startGroup {
 	if c.starts != nil {
-		return c.starts
+		return *c.starts
 	}
 	return append(room[:0], startGroup{c.limits, c.members})
 }
@@ -37,22 +37,27 @@ func (c *partitionCursor) setStarts(groups []startGroup) {
 			joined = append(joined, startGroup{start, g.members})
 		}
 	}
-	if c.limits, c.starts = (replica.Start{}), joined; len(joined) == 1 {
+	if len(joined) == 1 {
 		c.limits, c.starts = joined[0].Start, nil
+	} else {
+		c.limits, c.starts = replica.Start{}, new(joined)
 	}
 }
 
 // dropPassedStarts joins the groups whose starts no longer apply.
 func (c *partitionCursor) dropPassedStarts() {
-	if slices.ContainsFunc(c.starts, func(g startGroup) bool { return g.At(c.position) != g.Start }) {
-		c.setStarts(c.starts)
+	if c.starts != nil && slices.ContainsFunc(*c.starts, func(g startGroup) bool { return g.At(c.position) != g.Start }) {
+		c.setStarts(*c.starts)
 	}
 }
 
 // newestStart returns the point that a replica must have reached to serve the cursor.
 func (c *partitionCursor) newestStart() replica.Start {
-	newest := c.limits.At(c.position)
-	for _, g := range c.starts {
+	if c.starts == nil {
+		return c.limits.At(c.position)
+	}
+	var newest replica.Start
+	for _, g := range *c.starts {
 		newest = newest.Latest(g.At(c.position))
 	}
 	return newest
@@ -61,8 +66,11 @@ func (c *partitionCursor) newestStart() replica.Start {
 // startBounds returns the start by which a replica may leave out gaps, and the newest start.
 func (c *partitionCursor) startBounds() (oldest, newest replica.Start) {
 	newest = c.newestStart()
-	oldest = newest
-	for _, g := range c.starts {
+	if oldest = newest; newest.Began == 0 {
+		return oldest, newest
+	}
+	var room [1]startGroup
+	for _, g := range c.startGroups(room[:]) {
 		// A topic without a start does not count: its gaps are looked up by name, and never hidden.
 		if start := g.At(c.position); start.Began != 0 || slices.ContainsFunc(g.members, func(i int) bool { return c.reader.selectors[i].Pattern() }) {
 			oldest = oldest.Earliest(start)

@@ -180,7 +180,7 @@ func (h *Hub) ServeRead(ctx context.Context, req []byte) ([]byte, error) {
 		return nil, NoReplicaError(q.partition)
 	}
 	answer := Response{position: c.position, seen: c.reader.seen, limits: c.limits}
-	answer.Result, err = p.Read(query)
+	answer.Result, err = p.Read(&query)
 	if errors.Is(err, replica.ErrGone) || !c.agrees(p) {
 		return nil, NoReplicaError(q.partition)
 	}

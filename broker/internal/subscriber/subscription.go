@@ -117,7 +117,7 @@ func (s *Subscription) Cached() bool {
 	// Pull resolves a pending start and reads from there, so resolve it first.
 	return !r.begin() || !slices.ContainsFunc(r.cursors, func(c *partitionCursor) bool {
 		p := s.hub.node.Local(c.partition)
-		return p != nil && !p.Cached(c.query(1, 0))
+		return p != nil && !p.Cached(new(c.query(1, 0)))
 	})
 }
 

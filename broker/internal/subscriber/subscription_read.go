@@ -39,9 +39,9 @@ func (c *partitionCursor) readReplica(p *replica.Replica, limit int, upTo uint64
 	}
 	onDisk := false
 	if q := c.query(limit, upTo); c.reader.avoidDisk {
-		got, onDisk, err = p.ReadCached(q)
+		got, onDisk, err = p.ReadCached(&q)
 	} else {
-		got, err = p.Read(q)
+		got, err = p.Read(&q)
 	}
 	if onDisk || errors.Is(err, replica.ErrGone) || !c.agrees(p) {
 		return replica.Result{}, false, nil // left for a disk job, or the replica was closed or split just now

@@ -42,7 +42,7 @@ func TestBigEventsAreReadInBoundedPieces(t *testing.T) {
 	s := f.subscribe("earliest", "a")
 	r := s.lock()
 	defer s.unlock()
-	got, err := p.Read(r.cursors[0].query(1000, 0))
+	got, err := p.Read(new(r.cursors[0].query(1000, 0)))
 	n := 0
 	for _, e := range got.Records {
 		n += len(e.Data)

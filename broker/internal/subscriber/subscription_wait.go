@@ -39,8 +39,8 @@ func (c *partitionCursor) waits() bool {
 	case p != nil && !c.agrees(p):
 		return true // the split wakes the reader
 	case p != nil && c.start == nil && c.fetch == nil:
-		return p.HasNothingFor(c.query(1, 0)) && !slices.ContainsFunc(r.cursors, func(ahead *partitionCursor) bool {
-			return ahead != c && ahead.partition == c.partition && !p.HasNothingFor(ahead.query(1, 0))
+		return p.HasNothingFor(new(c.query(1, 0))) && !slices.ContainsFunc(r.cursors, func(ahead *partitionCursor) bool {
+			return ahead != c && ahead.partition == c.partition && !p.HasNothingFor(new(ahead.query(1, 0)))
 		})
 	case p != nil:
 		return false // Pull goes over to the replica, which is new here
