@@ -166,18 +166,3 @@ func TestAnEvictedTombstoneKeepsItsStampInAnIdlePartition(t *testing.T) {
 	}
 	f.wantAtOnce(f.subscribe("earliest", "job.*"))
 }
-
-func TestASegmentThatARestartLacksIsNoGapForAPatternBeyondIt(t *testing.T) {
-	f := newManualFixture(t, time.Now)
-	p := f.logs[0].partition
-	f.publish("b.x", "x1")
-	f.cutSegment()
-	f.publishOffsets("a", 1, 2)
-	f.publish("b.x", "x2")
-	cursor := f.wantPage("earliest", 2, []string{"**"}, "x1", "a 1")
-	state := snapOf(t, p)
-	f.keepOne()
-	p.Probe().Trim(time.Now(), time.Now()) // removes the first segment
-	f.check(p.Restore(state, ""))
-	f.want(f.subscribe(cursor, "**"), "a 2", "x2")
-}

@@ -214,11 +214,7 @@ func (p *Replica) lostPrefix(t *topics.Topic) uint64 {
 	if kept == len(left) {
 		return t.LastPosition
 	}
-	upTo := p.unindexed // every later record is in left, so a subscriber beyond both has missed nothing
-	if kept > 0 {
-		upTo = max(upTo, left[kept-1].Position)
-	}
-	return min(upTo, left[kept].Position-1)
+	return left[kept].Position - 1
 }
 
 // forgetUpTo removes a topic's events up to a position from the state. Some of them are missing already.
