@@ -4,11 +4,14 @@
 //
 //	Ledger         every acknowledged event is at its offset, once, on every node
 //	Reader         a reader gets each event once and in order, or an exact gap
+//	Subscriber     the same for patterns, any start and changing selectors
+//	Acks           no client or backup is shown stale state as current
+//	Liveness       a node either serves or has exited with a message
 //	Endpoint       a webhook delivers at least once and in order, and repeats little
 //	CompareAndSet  publishes with an expected offset are linearizable
 //	Timeline       what happened, in words
 //	Waits          how long publishers waited, by fault
 //
 // Errors say what is wrong. Everything may be used by any goroutine, but a Reader
-// by one at a time.
+// or a Subscriber by one at a time.
 package oracle
