@@ -9,12 +9,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/pushd/pushd/integration/nemesis"
 	"github.com/pushd/pushd/integration/netns"
 	"github.com/pushd/pushd/integration/oracle"
+	"github.com/pushd/pushd/internal/witness"
 	"github.com/pushd/pushd/protocol/client"
 )
 
@@ -23,7 +25,8 @@ import (
 // follow over each delivery system, some of which change it, and the node, all the
 // time. At the end every reader must have had every acknowledged event once and in
 // order, every node must have the same history, webhooks everything at least once,
-// and publishes with an expected offset must be linearizable.
+// and publishes with an expected offset must be linearizable. The clients of
+// package witness check that no node passes stale state off as current, and that gaps are right.
 //
 // The partitions split just before one of the faults, or three times in a long run.
 //
@@ -47,17 +50,21 @@ func TestChaosEveryAcknowledgedEventReachesEveryReaderOnce(t *testing.T) {
 	readers.wander(c.nodes, 2, "chaos.*", vias, 20) // with fewer, it would fall behind on a busy machine
 	var register oracle.CompareAndSet
 	stop := c.compareAndSet(&register)
+	c.startWitness()
 	load.waitFor(100)
 	c.run()
 	c.nodes[0].waitSplit(agedPartitions << c.splits)
 	stop()
+	c.witness.WantBackup(c.chance.IntN(len(c.nodes)))
+	c.witness.Finish()
 	load.waitFor(load.acked.Load() + 100)
 	published := load.stop()
-	t.Logf("%d faults, %d events published, slowest publish %v", c.happened, total(published), load.worst.Round(time.Millisecond))
+	t.Logf("%d faults, %d events published, slowest publish %v; %s", c.happened, total(published), load.worst.Round(time.Millisecond), &c.witnessed)
 	readers.want(published)
 	hooked := map[string]int{"chaos.0": published["chaos.0"], "chaos.1": published["chaos.1"]}
 	hooks.wantAll(c.nodes[0], hook.ID, hooked, 2*c.happened*partitions*settledWindow, true)
 	c.wantEqualHistories()
+	c.witness.Undo()
 	c.history.wantWhole(c.nodes, newReceiverAt(t, c.net.Here().String(), nil))
 	if err := register.Check(c.stored(casTopic)); err != nil {
 		t.Error(err)
@@ -68,6 +75,8 @@ func TestChaosEveryAcknowledgedEventReachesEveryReaderOnce(t *testing.T) {
 		}
 	}
 }
+
+const chaosDiskMiB = 1024
 
 // chaos is a lab with an aged cluster in which things go wrong.
 type chaos struct {
@@ -80,6 +89,11 @@ type chaos struct {
 	mends    map[int]func()        // what goes wrong at a node now: how to mend it
 	starved  map[int]chan struct{} // closed when the node gets its CPU again
 	losing   map[int]bool          // nodes with a bad network
+	down     [3]atomic.Bool        // nodes that a fault has stopped
+
+	seed      uint64
+	witness   *witness.Witness
+	witnessed witness.Counts
 }
 
 func newChaos(t *testing.T) *chaos {
@@ -91,9 +105,13 @@ func newChaos(t *testing.T) *chaos {
 			t.Fatalf("PUSHD_SEED: %v", err)
 		}
 	}
-	l := newLab(t, 3, append(openFlags, "--min-free-mib", "24")...)
+	keys := filepath.Join(t.TempDir(), "keys.jsonl")
+	if err := witness.WriteKeys(keys); err != nil {
+		t.Fatal(err)
+	}
+	l := newLab(t, 3, append(openFlags, "--min-free-mib", "24", "--auth-keys-file", keys)...)
 	for _, p := range l.nodes {
-		p.dir = smallDisk(t, 1024)
+		p.dir, p.token, p.args = smallDisk(t, chaosDiskMiB), witness.AdminKey, without(p.args, []string{"--insecure-no-auth"})
 	}
 	history := unpackRelease(t, releases[len(releases)-1], l.nodes) // its policies keep all of chaos.*
 	for _, p := range l.nodes {
@@ -101,9 +119,25 @@ func newChaos(t *testing.T) *chaos {
 	}
 	serveAll(l.nodes)
 	l.waitWhole()
-	c := &chaos{lab: l, history: history, chance: rand.New(rand.NewPCG(seed, 1)), story: oracle.NewTimeline(), mends: map[int]func(){}, starved: map[int]chan struct{}{}, losing: map[int]bool{}}
+	c := &chaos{lab: l, history: history, seed: seed, chance: rand.New(rand.NewPCG(seed, 1)), story: oracle.NewTimeline(), mends: map[int]func(){}, starved: map[int]chan struct{}{}, losing: map[int]bool{}}
 	t.Cleanup(func() { c.tell(seed) })
 	return c
+}
+
+func (c *chaos) startWitness() {
+	c.witness = witness.Start(witness.Options{
+		Nodes: len(c.nodes), Seed: c.seed, Pause: 50 * time.Millisecond, Patience: readyWithin, Wrong: c.wrong, Counts: &c.witnessed,
+		Node: func(i int) (string, bool) { return c.nodes[i].url(""), !c.down[i].Load() },
+	})
+	c.t.Cleanup(c.witness.Stop)
+}
+
+// wrong reports what an oracle says.
+func (c *chaos) wrong(err error) {
+	if err != nil {
+		c.note("WRONG: %v", err)
+		c.t.Error(err)
+	}
 }
 
 // startPublishers has topics published to one by one, over WebSockets and by
@@ -215,6 +249,9 @@ func (c *chaos) strike(f nemesis.Fault, i int) {
 	c.note("%s: %s", c.nodes[i].name, f.Name)
 	c.happened++
 	c.mends[i] = f.Strike(c, i, (i+1+c.chance.IntN(len(c.nodes)-1))%len(c.nodes))
+	if c.happened%3 == 0 {
+		c.witness.Backup(i, 500*time.Millisecond)
+	}
 }
 
 // mendAll also starts what ended by itself, as a node does whose disk is damaged.

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -10,17 +11,26 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pushd/pushd/integration/nemesis"
+	"github.com/pushd/pushd/integration/oracle"
 	"github.com/pushd/pushd/integration/tool"
 )
 
-var _ nemesis.Cluster = (*chaos)(nil)
+var _ interface {
+	nemesis.Cluster
+	nemesis.Disks
+} = (*chaos)(nil)
 
 // Nodes is how many there are.
 func (c *chaos) Nodes() int { return len(c.nodes) }
 
 // Crash kills the process.
-func (c *chaos) Crash(i int) { c.nodes[i].kill() }
+func (c *chaos) Crash(i int) {
+	c.down[i].Store(true)
+	c.nodes[i].kill()
+}
 
 // Stop is a planned stop.
 func (c *chaos) Stop(i int) {
@@ -28,6 +38,7 @@ func (c *chaos) Stop(i int) {
 	if p.hasEnded() {
 		return
 	}
+	c.down[i].Store(true)
 	p.stop()
 	if code := p.cmd.ProcessState.ExitCode(); code > 0 { // -1: ended by the signal, as in the first milliseconds of a process
 		p.t.Errorf("%s: got exit code %d of a planned stop, want 0", p.name, code)
@@ -36,10 +47,42 @@ func (c *chaos) Stop(i int) {
 
 // Start starts a node that has ended, by itself or not.
 func (c *chaos) Start(i int) {
-	if p := c.nodes[i]; p.hasEnded() {
-		p.start()
+	p := c.nodes[i]
+	if !p.hasEnded() {
+		return
+	}
+	if !c.down[i].Load() {
+		c.wrong(oracle.CheckExit(p.name, p.cmd.ProcessState.ExitCode(), p.stderr.String()))
+	}
+	p.start()
+	c.down[i].Store(false)
+}
+
+// FailWrites limits the size of the node's files to nothing.
+func (c *chaos) FailWrites(i int) (mend func()) {
+	p := c.nodes[i]
+	process, exited := p.cmd.Process, p.exited
+	limit := func(bytes uint64) {
+		if !p.hasEnded() && p.cmd.Process == process {
+			_ = unix.Prlimit(process.Pid, unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: bytes, Max: unix.RLIM_INFINITY}, nil) // it may just have exited
+		}
+	}
+	limit(0)
+	return func() {
+		select {
+		case <-exited:
+		case <-time.After(failedWriteExit): // without a quorum, it may have had nothing to write
+			limit(unix.RLIM_INFINITY)
+			if err := p.check("/livez"); err != nil && !p.hasEnded() {
+				c.wrong(fmt.Errorf("%s has neither served nor exited for %v since its disk failed: %w", p.name, failedWriteExit, err))
+				c.Crash(i)
+			}
+		}
+		c.Start(i)
 	}
 }
+
+const failedWriteExit = 20 * time.Second
 
 // Freeze stops the process, which then has no time either.
 func (c *chaos) Freeze(i int) { c.nodes[i].send(syscall.SIGSTOP) }
@@ -111,11 +154,33 @@ func (c *chaos) Heal() {
 	clear(c.losing)
 }
 
-// Fill leaves 2 MiB on the disk.
-func (c *chaos) Fill(i int) { c.nodes[i].fill(2) }
+// Fill leaves 2 MiB on the disk. It shrinks the file system, which costs neither time nor memory.
+func (c *chaos) Fill(i int) {
+	for tries := 1; ; tries++ {
+		var s syscall.Statfs_t
+		err := syscall.Statfs(filepath.Dir(c.nodes[i].dir), &s)
+		if err == nil {
+			err = c.resizeDisk(i, int64(s.Blocks-s.Bfree)*s.Bsize+2<<20)
+		}
+		if err == nil {
+			return
+		}
+		if !errors.Is(err, syscall.EINVAL) || tries == 100 { // EINVAL: the node took more meanwhile
+			c.t.Fatal(err)
+		}
+	}
+}
+
+func (c *chaos) resizeDisk(i int, bytes int64) error {
+	return syscall.Mount("tmpfs", filepath.Dir(c.nodes[i].dir), "tmpfs", syscall.MS_REMOUNT, fmt.Sprint("size=", bytes))
+}
 
 // Clear makes room again.
-func (c *chaos) Clear(i int) { c.nodes[i].unfill() }
+func (c *chaos) Clear(i int) {
+	if err := c.resizeDisk(i, chaosDiskMiB<<20); err != nil {
+		c.t.Fatal(err)
+	}
+}
 
 // Wipe takes the data directory of a node that is down.
 func (c *chaos) Wipe(i int) {

@@ -122,7 +122,7 @@ func newPatientClient(t testing.TB, nodes []*process, first int, patience time.D
 	for i := range nodes {
 		servers = append(servers, nodes[(first+i)%len(nodes)].url(""))
 	}
-	c, err := client.New(client.Options{Servers: servers, MaxWait: patience})
+	c, err := client.New(client.Options{Servers: servers, Token: nodes[0].token, MaxWait: patience})
 	if err != nil {
 		t.Fatal(err)
 	}

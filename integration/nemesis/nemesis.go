@@ -34,6 +34,12 @@ type Members interface {
 	JoinOrLeave(node int)
 }
 
+// Disks is a cluster whose disks can fail.
+type Disks interface {
+	// FailWrites makes every write of a node fail. mend returns once the node has exited, or has had time to.
+	FailWrites(node int) (mend func())
+}
+
 // Fault is one thing that goes wrong.
 type Fault struct {
 	Name string
@@ -59,6 +65,9 @@ func Of(c Cluster) []Fault {
 			members.JoinOrLeave(node)
 			return func() {}
 		}})
+	}
+	if disks, ok := c.(Disks); ok {
+		list = append(list, Fault{Name: "failing disk", Strike: func(_ Cluster, node, _ int) func() { return disks.FailWrites(node) }})
 	}
 	return list
 }
