@@ -14,6 +14,7 @@ import (
 
 	"github.com/pushd/pushd/integration/nemesis"
 	"github.com/pushd/pushd/integration/oracle"
+	"github.com/pushd/pushd/internal/witness"
 )
 
 // figures are those of all histories.
@@ -22,11 +23,12 @@ type figures struct {
 	histories atomic.Int64
 	acked     atomic.Int64
 	split     atomic.Int64 // histories in which a fault struck during a split
+	witnessed witness.Counts
 }
 
 // TestClustersSurviveWhatHappensToThem plays random histories of whole nodes, in
 // fake time on a network in memory, while events are published, read and sent to
-// a webhook. Package nemesis lists what happens, package oracle what must hold.
+// a webhook, and the clients of package witness run. Package nemesis lists what happens, package oracle what must hold.
 // PUSHD_SEEDS sets how many, PUSHD_SEED the first one. One in five is busy, and one
 // in ten has more partitions and lasts longer. One in four runs on an aged cluster.
 // One in six splits its partitions, or every one with PUSHD_SPLITS=1, and then ends one fault after its last split.
@@ -40,7 +42,7 @@ func TestClustersSurviveWhatHappensToThem(t *testing.T) {
 	t.Cleanup(func() { debug.SetGCPercent(percent) })
 	all := &figures{}
 	t.Cleanup(func() { // go test shows it with -v, or for the package of the current directory
-		fmt.Printf("%d histories, %d with a fault during a split, %d events acknowledged. The longest wait for an acknowledgement at a healthy node:\n%s", all.histories.Load(), all.split.Load(), all.acked.Load(), &all.waits)
+		fmt.Printf("%d histories, %d with a fault during a split, %d events acknowledged; %s. The longest wait for an acknowledgement at a healthy node:\n%s", all.histories.Load(), all.split.Load(), all.acked.Load(), &all.witnessed, &all.waits)
 	})
 	for worker := range runtime.GOMAXPROCS(0) {
 		t.Run(fmt.Sprint("worker-", worker), func(t *testing.T) {
@@ -84,15 +86,18 @@ func memoryDir() string {
 
 // play is one history.
 func play(t *testing.T, seed uint64, dir string, all *figures) {
+	time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))) // nodes reject a revocation from the year 2000
 	s := newSim(t, seed, dir)
 	s.waits = &all.waits
 	defer s.end()
+	s.requireKeys()
 	s.found()
 	s.referee.settled.Store(true)
 	if seed%4 == 1 {
 		s.age()
 	}
 	s.work(seed)
+	s.startWitness(seed, &all.witnessed)
 	var splits *simSplits
 	if seed%6 == 3 || number("PUSHD_SPLITS", 0) == 1 {
 		if splits = startSplits(s, seed); s.chance.IntN(2) == 0 {
@@ -119,7 +124,11 @@ func play(t *testing.T, seed uint64, dir string, all *figures) {
 		s.Start(i)
 	}
 	s.within(2*time.Minute, "the cluster whole again", func() bool { return s.whole() && !s.node(s.up()[0]).catalog.Current().SplitUnfinished() })
+	if seed%4 == 2 {
+		s.restartCutOff(s.up()[0])
+	}
 	s.within(time.Minute, "one map at all nodes", s.oneMap)
+	s.witness.Finish()
 	s.stopWork()
 	s.wantAll()
 	s.wantRetained()
@@ -144,6 +153,7 @@ func (s *sim) step() {
 		s.damaged = true
 		s.referee.settled.Store(false) // its replicas lose their votes until they are filled again
 	}
+	s.sometimesBackUp(node)
 	s.strike(f, node, whole)
 	for i := range s.machines {
 		s.look(i)

@@ -19,6 +19,7 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/integration/memnet"
 	"github.com/pushd/pushd/integration/oracle"
+	"github.com/pushd/pushd/internal/witness"
 	"github.com/pushd/pushd/raftstore"
 	"github.com/pushd/pushd/raftstore/disk/memdisk"
 )
@@ -52,6 +53,8 @@ type sim struct {
 	register   oracle.CompareAndSet
 	endpoint   endpoint
 	waits      *oracle.Waits
+	witness    *witness.Witness // nil outside the random histories
+	backups    *rand.Rand       // decides when the witness takes one
 	stop       chan struct{}
 	working    sync.WaitGroup
 
@@ -119,6 +122,9 @@ func (s *sim) found() {
 }
 
 func (s *sim) end() {
+	if s.witness != nil {
+		s.witness.Stop()
+	}
 	select {
 	case <-s.stop:
 	default:
@@ -222,6 +228,9 @@ func (s *sim) start(i int) {
 	s.Note("%s starts", cfg.NodeName)
 	if s.set(i, n); machine.state == machineFree {
 		machine.state = machineTaken
+	}
+	if s.witness != nil {
+		s.witness.Visit(i)
 	}
 }
 

@@ -51,6 +51,22 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"split: a cursor skips to the child's own events", "broker/internal/subscriber/split_cursor.go",
 		"c.Began = s.Child, min(c.Position, s.Position),", "c.Began = s.Child, s.Position,", "was next",
 	},
+	{
+		"a replica serves before it has replayed its log", "cmd/pushd/node/groups.go",
+		"Current() bool {\n\tif !r.current.Load() {", "Current() bool {\n\tif false {", "the deleted topic",
+	},
+	{
+		"a subscriber without hist starts at the end of a stale replica", "broker/internal/subscriber/subscription_prepare.go",
+		"(p.certain || p.late == nil || p.late.current.Load())", "true", "without hist",
+	},
+	{
+		"a confirmation of any age counts as current", "broker/leaders/current.go",
+		"!c.at.Before(since) && ", "", "said up_to_date",
+	},
+	{
+		"a backup is taken from a stale node", "broker/current.go",
+		"if current || ctx.Value(allowStale{}) != nil {", "if true {", "a backup through",
+	},
 }
 
 const teethSeeds = "40" // within which each bug must be found

@@ -1,0 +1,63 @@
+package node
+
+import (
+	"context"
+	"net"
+	"path/filepath"
+	"time"
+
+	"github.com/pushd/pushd/internal/witness"
+)
+
+const witnessHost = "10.0.1.2" // which no fault touches
+
+// requireKeys makes the nodes that start from now on accept only the witness's keys.
+func (s *sim) requireKeys() {
+	keys := filepath.Join(s.dir, "keys.jsonl")
+	if err := witness.WriteKeys(keys); err != nil {
+		s.Fatal(err)
+	}
+	s.adjust = func(c *Config) { c.InsecureNoAuth, c.AuthKeysFile = false, keys }
+}
+
+func (s *sim) startWitness(seed uint64, counts *witness.Counts) {
+	s.backups = newChance(seed, 7)
+	var snapshot func()
+	if seed%2 == 0 { // aged clusters have to keep their own snapshots
+		snapshot = s.snapshotGroups
+	}
+	s.witness = witness.Start(witness.Options{
+		Nodes: simMachines, Seed: seed, Pause: 500 * time.Millisecond, Patience: 30 * time.Second, Wrong: s.wrong, Counts: counts, Snapshot: snapshot,
+		Node: func(i int) (string, bool) { return "http://" + host(i) + ":7340", s.node(i) != nil },
+		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) { return s.net.Dial(ctx, witnessHost, addr) },
+	})
+}
+
+func (s *sim) snapshotGroups() {
+	time.Sleep(200 * time.Millisecond) // followers apply what is committed
+	for _, i := range s.up() {
+		s.wrong(s.node(i).catalogGroup.Snapshot()) // with it, a node opens its partitions before any election
+		for _, r := range s.node(i).groups.all() {
+			_ = r.Snapshot() // a partition may have nothing new
+		}
+	}
+}
+
+// restartCutOff keeps a node at its snapshots for a while. Otherwise, an election and a replay take almost no simulated
+// time, and no request falls between them.
+func (s *sim) restartCutOff(i int) {
+	s.Note("%s: restart while cut off", s.name(i))
+	s.Crash(i)
+	s.net.Cut([]string{host(i)}, s.others(i))
+	s.Start(i)
+	time.Sleep(2 * time.Second)
+	s.Heal()
+	s.within(time.Minute, "the cluster whole after the restart", s.whole)
+}
+
+// sometimesBackUp takes a backup through a node that a fault is about to strike: during the fault, or soon after it.
+func (s *sim) sometimesBackUp(node int) {
+	if s.backups.IntN(3) == 0 {
+		s.witness.Backup(node, time.Duration(s.backups.Int64N(int64(6*time.Second))))
+	}
+}
