@@ -1,7 +1,6 @@
 package integration
 
 import (
-	"errors"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -81,18 +80,21 @@ func TestANodeThatCannotWriteASegmentSaysSoAndExits(t *testing.T) {
 			t.Fatalf("no write failed; the last status is %d", status)
 		}
 	}
-	p.waitSaid("file too large")
+	for began := time.Now(); !strings.Contains(p.stderr.String(), "file too large"); <-time.After(10 * time.Millisecond) {
+		if time.Since(began) > readyWithin { // not p.wait, which fails once the node has exited
+			t.Fatal("the cause is not logged")
+		}
+	}
 	if resp, err := httpClient.Get(health + "/livez"); err == nil {
 		if _ = resp.Body.Close(); resp.StatusCode == http.StatusOK {
 			t.Error("/livez returned 200 after the failure")
 		}
 	}
-	p.wait("the exit", func() error {
-		if !p.hasEnded() {
-			return errors.New("the node still runs")
-		}
-		return nil
-	})
+	select {
+	case <-p.exited:
+	case <-time.After(readyWithin):
+		t.Fatal("the node still runs")
+	}
 	if code := p.cmd.ProcessState.ExitCode(); code != 8 {
 		t.Errorf("got exit code %d, want 8", code)
 	}

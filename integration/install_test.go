@@ -58,9 +58,12 @@ func TestEveryDocumentedInstallWorks(t *testing.T) {
 func TestCommittedTypeDeclarationsMatchTheClient(t *testing.T) {
 	notShort(t)
 	t.Parallel()
-	fresh := t.TempDir()
-	must(t, clientDir, filepath.Join(npmPackages(t), "node_modules/.bin/tsc"), "-p", ".", "--outDir", fresh)
-	if out, err := runIn(clientDir, "diff", "-ru", "types", fresh); err != nil {
+	source := sourceCopy(t)
+	if err := os.RemoveAll(filepath.Join(source, "types")); err != nil {
+		t.Fatal(err)
+	}
+	must(t, source, "npm", "run", "types")
+	if out, err := runIn(clientDir, "diff", "-ru", "types", filepath.Join(source, "types")); err != nil {
 		t.Errorf("protocol/js/types is stale; run `npm ci && npm run types` in protocol/js: %v\n%s", err, out)
 	}
 }

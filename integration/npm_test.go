@@ -23,18 +23,27 @@ func npmPackages(t *testing.T) string {
 	return tool.NpmPackages(t, clientDir)
 }
 
-// npmProject makes a project that has installed the client as `npm pack` packs
-// it.
-func npmProject(t *testing.T) string {
+// sourceCopy returns a copy of the client's source, in a directory that has its development dependencies.
+func sourceCopy(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
 	if err := os.Symlink(filepath.Join(npmPackages(t), "node_modules"), filepath.Join(root, "node_modules")); err != nil {
 		t.Fatal(err)
 	}
-	source, project := filepath.Join(root, "client"), filepath.Join(root, "project")
+	source := filepath.Join(root, "client")
 	if err := os.CopyFS(source, os.DirFS(clientDir)); err != nil {
 		t.Fatal(err)
 	}
+	return source
+}
+
+// npmProject makes a project that has installed the client as `npm pack` packs
+// it.
+func npmProject(t *testing.T) string {
+	t.Helper()
+	source := sourceCopy(t)
+	root := filepath.Dir(source)
+	project := filepath.Join(root, "project")
 	must(t, source, "npm", "pack", "--pack-destination", root)
 	packed, err := filepath.Glob(filepath.Join(root, "*.tgz"))
 	if err != nil || len(packed) != 1 {
