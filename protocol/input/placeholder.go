@@ -20,7 +20,7 @@ var (
 
 	// wholePlaceholder matches the entire secret.
 	wholePlaceholder = regexp.MustCompile(`^(?:` + strings.Join([]string{
-		`\$+` + humanName, `(?i:\$env:)\w+`, "`.+`", // shells
+		`\\*\$+` + humanName, `\\+\$[{(].+[)}]`, `(?i:\$env:)\w+`, "`.+`", // shells
 		`(?:\$+|[#%@])\{.+\}#?`, `\$+\(.+\)`, `\$\[.+\]`, // shells, Make, Kubernetes, CI systems, Ruby, Puppet
 		`\{[{%].+[%}]\}`, `<[%?].+[%?]>`, `%env\(.+\)%`, `%\(\w+\)s`, // template engines
 		`%+` + phrase + `%+`, `!` + humanName + `!`, `@+` + humanName + `@+`, `__\w+__`, `#+` + humanName + `#+`, // Windows, build tools
@@ -35,6 +35,11 @@ var (
 	// filler is what a sample, a program without a value or a redacted output has instead of a secret.
 	filler = regexp.MustCompile(`^(?i:undefined|null|nil|none|todo|tbd|placeholder|redacted|x{5,}|\*{3,}|\.{3}|…|\[object object\]|(?:please)?[-_ ]?(?:change|replace)[-_ ]?(?:me|this|it)(?:[-_ ]?(?:please|now|\d{1,3}|in[-_ ]prod(?:uction)?))?!*|` +
 		`replace[-_ ]with[-_ ][a-z_ -]+|your[-_ ][\w -]*(?:secret|key|token|password)|#*[a-z_ -]*(?:secret|key|token|password)[-_ ](?:goes[-_ ])?here)$`)
+
+	// variableName and filePath match what says where a secret is. A person may also choose either as the secret.
+	variableName = regexp.MustCompile(`^(?:` + upperName + `)$`)
+	filePath     = regexp.MustCompile(`^@?(?:(?:file:/*|~|\.\.?|/(?:run|etc|var|opt|srv|mnt|tmp|usr|home|root|app|secrets?|Users))/[\w./-]+|` +
+		`(?:/[a-z\d_.-]+){2,}|[A-Za-z]:\\[\w\\ .-]+|[\w./-]+\.(?:key|pem|txt))$`)
 
 	assignment = regexp.MustCompile(`^(?:export +)?` + humanName + ` *(?:= *|: +)`)
 	comment    = regexp.MustCompile(`\s+#.*$`)

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 	"unique"
 )
 
@@ -45,10 +44,15 @@ func (Secret) LogValue() slog.Value { return slog.StringValue(redacted) }
 // MarshalText returns xxxxx.
 func (Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 
-// Warning describes what suggests that more than the secret was copied, or returns "".
+// Warning describes what suggests that the text is not just the secret, or returns "".
 func (s Secret) Warning() string {
-	if text := s.Reveal(); undecorated(text) != text {
+	switch text := s.Reveal(); {
+	case undecorated(text) != text:
 		return "seems to have quotes, a name or a trailing comment; the whole line is the secret"
+	case variableName.MatchString(text):
+		return "seems to be the name of a variable, but is used as it is; write a variable as ${NAME}"
+	case filePath.MatchString(text):
+		return "seems to be the path of a file, but is used as it is; the file is not read"
 	}
 	return ""
 }
@@ -57,7 +61,10 @@ func (s Secret) Warning() string {
 // [Expand]. An unset variable or a placeholder such as $(NAME), %NAME% or {{ name }} is an error,
 // because anybody could guess it. Errors never contain a secret.
 func ParseSecret(text string) (Secret, error) {
-	value, _, unset := Expand(Trim(text), false)
+	if text = Trim(text); strings.HasPrefix(text, `\$`) { // escaped once too often
+		return checkSecret(text)
+	}
+	value, _, unset := Expand(text, false)
 	if len(unset) > 0 {
 		return Secret{}, unsetError(unset[0])
 	}
@@ -157,34 +164,4 @@ func ReadSecret(path string, parse func(string) (Secret, error)) (s Secret, err 
 		return s, fmt.Errorf("%s: %w", path, err)
 	}
 	return s, nil
-}
-
-// passwordField finds the password of a URL, or of a connection string such as host=h password=p.
-var passwordField = regexp.MustCompile(`^(?:[\w+:]+://)?[^:/@=]*:([^@]+)@|(?:^|[?&\s])password=('[^']*'|[^&\s]+)`)
-
-// ParseSecretURL reads a URL or connection string that may contain a password. It expands references
-// as [ParseStoredSecret] does, also a password that is one $NAME, and rejects placeholders. A weak
-// password is valid, because another server has chosen it.
-func ParseSecretURL(text string) (Secret, error) {
-	text = Trim(text)
-	if at := passwordField.FindStringSubmatchIndex(text); at != nil {
-		from, to := max(at[2], at[4]), max(at[3], at[5])
-		password := text[from:to]
-		if name, ok := strings.CutPrefix(password, "$"); ok && isName(name) && refersToName(password) {
-			text = text[:from] + "${" + name + "}" + text[to:]
-		} else if err := checkPlaceholder(password); err != nil && !refersToName(password) {
-			return Secret{}, err
-		}
-	}
-	value, _, unset := Expand(text, false)
-	if i := slices.IndexFunc(unset, isName); i >= 0 {
-		return Secret{}, unsetError(unset[i])
-	}
-	if err := checkPlaceholder(value); err != nil {
-		return Secret{}, err
-	}
-	if strings.ContainsFunc(value, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
-		return Secret{}, errors.New("the value must be one line")
-	}
-	return newSecret(value), nil
 }

@@ -36,6 +36,8 @@ func TestPlaceholdersAreNotSecrets(t *testing.T) {
 		${APP_SECRET}
 		v1-${APP_SECRET}
 		$$APP_SECRET
+		\$APP_SECRET
+		\${APP_SECRET}
 		"$APP_SECRET"
 		JWT_SECRET=$(APP_SECRET) # production
 		${APP_SECRET:?required}
@@ -86,9 +88,23 @@ func TestPlaceholdersAreNotSecrets(t *testing.T) {
 	}
 }
 
+func TestANameOrAPathInPlaceOfASecretGetsAWarning(t *testing.T) {
+	for text, want := range map[string]string{
+		"PUSHER_APP_SECRET": "variable", "JWTSECRET": "variable", "/run/secrets/pusher": "path", "/run/secrets/APP": "path", "/vault/pusher/v2": "path",
+		"./secret": "path", "~/.pushd/secret": "path", "file:///keys/App": "path", `C:\keys\app`: "path", "secrets/pusher.txt": "path",
+	} {
+		if s, err := ParseSecret(text); s.Reveal() != text || !strings.Contains(s.Warning(), want) {
+			t.Errorf("%s: got %v and the warning %q, want one about a %s", text, err, s.Warning(), want)
+		}
+		if _, warnings, err := HS256Secrets([]byte(text)); err == nil && !strings.Contains(fmt.Sprint(warnings), want) {
+			t.Errorf("%s for HS256: got the warnings %q, want one about a %s", text, warnings, want)
+		}
+	}
+}
+
 func TestRealSecretsKeepTheirPunctuation(t *testing.T) {
 	texts := strings.Fields(`secret app-secret pa$$word real$secret a$(b a{{b 100%abc%x p%C3%A9 s[1]{2}(3)<4> #k9Tq $2b$12$R9h/cIPz $9lives
-		{3F2504E0-4F89-11D3-9A0C-0305E82C3301} [k9Tq2x] (k9Tq2x) %k9Tq2x% <k9Tq2x> SECRET== 'tis`)
+		{3F2504E0-4F89-11D3-9A0C-0305E82C3301} [k9Tq2x] (k9Tq2x) %k9Tq2x% <k9Tq2x> SECRET== 'tis /k9/Tq2xLm4v JBSWY3DPEHPK3PXP \$k9Tq2x`)
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 1000 {
 		printable := make([]byte, 32)
@@ -123,7 +139,12 @@ func TestAVariableIsExpandedOnce(t *testing.T) {
 
 func TestThePasswordOfAURLIsReadAsASecret(t *testing.T) {
 	t.Setenv("DB_PASSWORD", "k9")
+	t.Setenv("PW", "a@b/c#1")
+	t.Setenv("ENCODED", "ab%41cd")
+	t.Setenv("TEMPLATE", "{{ db_password }}")
 	for text, want := range map[string]string{
+		"postgres://u:$PW@h": "postgres://u:a%40b%2Fc%231@h", "http://u:${PW}@h": "http://u:a%40b%2Fc%231@h", "postgres://u:${ENCODED}@h": "postgres://u:ab%2541cd@h",
+		"http://u:${ENCODED}@h": "http://u:ab%41cd@h", "u:${ENCODED}@h:1": "u:ab%41cd@h:1", "postgres://u:$QW@h": "", "postgres://u:${QW}@h": "", "postgres://u:${TEMPLATE}@h": "",
 		"postgres://u:$DB_PASSWORD@h/d": "postgres://u:k9@h/d", "u:${DB_PASSWORD}@h:1": "u:k9@h:1", "host=h password=$DB_PASSWORD": "host=h password=k9",
 		"http://u:${P:-k9}@h": "http://u:k9@h", "postgres://u:$uperman@h": "postgres://u:$uperman@h", "postgres://u:changeme@h": "postgres://u:changeme@h", "postgres://u:%C3%A9%AB@h": "postgres://u:%C3%A9%AB@h",
 		"postgres://u:$NO_PASSWORD@h": "", "postgres://u:[YOUR-PASSWORD]@h": "", "postgres://u:<password>@h": "", "postgres://$(DB_USER):p@h": "", "$NO_URL": "", "%DATABASE_URL%": "",
