@@ -140,10 +140,12 @@ func TestEveryTransportReadsASpellingAlike(t *testing.T) {
 		"header.region=eu": "1", "headers.region=eu": "1", "header[region]=eu": "1", "Headers[Region]=eu": "1", "header.region[]=eu": "1",
 		"header[region][]=eu&header[region][]=us": "12", "headers.region[0]=eu&header.region=7": "13",
 		"header[]=region:eu": refused, "header[0]=eu": refused, "header.region[eq]=eu": refused, "headers[0][name]=region": refused,
+		"header_region=eu": refused, "header-region=eu": refused, "header:region=eu": refused, "headers_x_a_name_of_many_words=eu": refused, "filter_type=paid": refused,
+		"type__in=paid": refused, "type_in=paid": refused, "type!=paid": refused, "event_type_ne=paid": refused, "types=%5B%22paid%22%5D": refused,
 		"after[]=latest": refused, "limit=x": refused, "Limit=1001": refused, "limit=10": "123", "onGap=x": refused, "deletions=x": refused,
 		"presence=x": refused, "info[name]=Ann": refused, "Before=1": refused,
-		"_=1&t[]=2&_type=x&typeface=x&v.type=x&header_size=1": "123",
-		`"types":["paid","sent"]`:                             "12", `"type":["paid"]`: "1", `"types":[],"headers":[],"type":null,"limit":0,"before":null`: "123",
+		"_=1&t[]=2&_type=x&typeface=x&v.type=x&type_id=1&headerless=1": "123",
+		`"types":["paid","sent"]`:                                      "12", `"type":["paid"]`: "1", `"types":[],"headers":[],"type":null,"limit":0,"before":null`: "123",
 		`"header":{"region":"eu"}`: "1", `"headers":{"region":[7,"us"]}`: "23", `"headers":{"region":null}`: "bad_header",
 		`"filter":{"types":["paid"]}`: refused, `"header":"region:eu"`: "bad_json", `"member":42`: "123",
 	} {
@@ -172,6 +174,7 @@ func TestEveryPublishPathReadsASpellingAlike(t *testing.T) {
 	for spelling, want := range map[string]string{ // a query is also sent as fields
 		"header.region=eu": eu, "headers.region=eu": eu, "header[region]=eu": eu, "headers[region][]=eu": eu, "header.region[0]=eu": eu,
 		"header.region[]=eu&header.region[]=us": `"region":"eu, us"`, "header.region[2]=eu&header.region[10]=us": `"region":"eu, us"`,
+		"header_region=eu": refused, "header-region=eu": refused, "header:region=eu": refused,
 		"types=t": `"type":"t"`, "Event-Type=t": `"type":"t"`, "type=t&eventType=t": `"type":"t"`, "idempotencyKey=k": `"id":"k`,
 		"type=t&types=u": refused, "type[]=t": refused, "id[0]=k": refused, "header[]=eu": refused, "producerSeq=1": refused, "topics=b": refused,
 		"_id=k&filter=x&status[a]=1&type=t": `"type":"t"`,

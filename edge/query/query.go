@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -87,11 +88,17 @@ func ParseCommand(options url.Values, stream bool) (*Query, error) {
 	return q, err
 }
 
+// isEncodedList matches a list as JSON or Python prints it, which would select no events.
+var isEncodedList = regexp.MustCompile(`(?s)^\[\s*(?:["'].*)?\]$`).MatchString
+
 // parseOptions is the reader of all transports. path is the topic in a URL's path, or "".
 func parseOptions(path string, values url.Values) (q *Query, err error) {
 	q = &Query{Values: values, After: cmp.Or(values.Get("after"), values.Get("cursor"), lastEventID(values))}
 	if q.Selectors, err = parseTopics(path, values["topic"]); err != nil {
 		return nil, err
+	}
+	if i := slices.IndexFunc(values["type"], isEncodedList); i >= 0 {
+		return nil, protocol.BadRequest.Errorf("type %s is a list written as text; repeat type for each value", protocol.Quote(values["type"][i]))
 	}
 	if q.Start, err = wire.ParseStart(q.After, time.Now()); err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +13,9 @@ import (
 
 // HeaderOption is the prefix of the options that stand for an event's headers.
 const HeaderOption = "header."
+
+// maxOptionBytes exceeds every spelling of an option.
+const maxOptionBytes = 24
 
 // An option is something that a client can say about a read or a publish.
 type option struct {
@@ -138,16 +142,36 @@ func compareNames(a, b string) int {
 	return cmp.Or(strings.Compare(cutIndex(b), cutIndex(a)), len(a)-len(b), strings.Compare(a, b))
 }
 
-// find returns the option that a parameter begins with, and the rest of its name from the
-// first dot or bracket. It ignores case and inner separators: eventId is event_id. The option
-// has no name if the parameter is unrelated.
+// operator matches what query languages append to a field's name, as in type__in, type_ne and type!.
+var operator = regexp.MustCompile(`^(?i:[^_-]|__|.(?:in|nin|not.*|eq|neq?|is|any|like|prefix|contains|starts_?with|list)?(?:$|[^a-z]))`)
+
+// find returns the option that a parameter begins with, and the rest of its name: from the first
+// dot or bracket, or from where it continues a filter's name, as in header_region and type__in.
+// The option has no name if the parameter is unrelated.
 func (t optionTable) find(param string) (o option, rest string) {
-	if i := strings.IndexAny(param, ".["); i >= 0 {
-		param, rest = param[:i], param[i:]
+	end := strings.IndexAny(param, ".[")
+	if end < 0 {
+		end = len(param)
 	}
-	var room [24]byte
+	if o = t.lookup(param[:end]); o.name != "" {
+		return o, param[end:]
+	}
+	for i := range min(end, maxOptionBytes) {
+		if strings.IndexByte("_-:!<>~^$*|/( ", param[i]) < 0 {
+			continue
+		}
+		if o = t.lookup(param[:i]); o.name == HeaderOption || o.name == "filter" || o.name == "type" && operator.MatchString(param[i:]) {
+			return o, param[i:]
+		}
+	}
+	return option{}, ""
+}
+
+// lookup ignores case and inner separators: eventId is event_id.
+func (t optionTable) lookup(param string) option {
+	var room [maxOptionBytes]byte
 	if len(param) > len(room) {
-		return o, rest
+		return option{}
 	}
 	folded := room[:0]
 	for i := range len(param) {
@@ -158,7 +182,7 @@ func (t optionTable) find(param string) (o option, rest string) {
 			folded = append(folded, c)
 		}
 	}
-	return t[string(folded)], rest
+	return t[string(folded)]
 }
 
 // canonical returns the name of a parameter's option, or an unrelated parameter itself.
