@@ -38,6 +38,10 @@ const reused = new Uint8Array([255]), pending = client.publishBatch([{ topic: "r
 reused[0] = 254;
 await pending;
 assert.equal((await client.history("reused")).events[0].data[0], 255);
+for (const misspelled of [{ eventType: "a" }, { "header.region": "eu" }, { filter: { types: ["a"] } }]) {
+  await assert.rejects(client.history("one", misspelled), /TypeError.*types or headers/);
+  assert.throws(() => client.subscribe("one", misspelled), /TypeError.*types or headers/);
+}
 assert.equal((await first(client.subscribe("one", { after: new Date(1000) }))).offset, 1);
 assert.deepEqual(["auth0|a.b", "~*", "ü_-:@=", 7].map(escapeSegment), ["auth0~7Ca~2Eb", "~7E~2A", "~C3~BC_-:@=", "7"]);
 delete globalThis.crypto; // as in Node 18

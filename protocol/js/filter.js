@@ -3,7 +3,10 @@
 /** Selects events by type and headers. The client applies it to what it receives, because older nodes ignore filters. */
 export class Filter {
   /** @param {FilterOptions} options */
-  constructor({ type, types = type, header, headers = header }) {
+  constructor({ type, types = type, header, headers = header, ...rest }) {
+    for (const [name, value] of Object.entries(rest)) {
+      if (value && /^(event.?type|type|header|filter)/i.test(name)) throw new TypeError(`filter: ${name} must be types or headers`);
+    }
     this.types = terms(types, "types");
     /** @type {Map<string, string[]>} */
     this.headers = new Map();

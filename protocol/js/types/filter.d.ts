@@ -6,7 +6,7 @@ export declare class Filter {
     /** @type {Map<string, string[]>} */
     headers: Map<string, string[]>;
     /** @param {FilterOptions} options */
-    constructor({ type, types, header, headers }: FilterOptions);
+    constructor({ type, types, header, headers, ...rest }: FilterOptions);
     get empty(): boolean;
     /** The fields of a subscribe command. */
     fields(): {
