@@ -39,6 +39,8 @@ func (r Revocation) CheckID() error {
 		return BadRequest.Errorf("this is an API key; to revoke it, delete its line from the file in --auth-keys-file")
 	case strings.ContainsFunc(id, func(c rune) bool { return unicode.IsControl(c) || c == '\ufeff' }):
 		return BadRequest.Errorf("the sub or jti %s contains a line end, another control character or a byte order mark; remove it", Quote(id))
+	case strings.TrimSpace(id) != id:
+		return BadRequest.Errorf("the sub or jti %s starts or ends with whitespace; remove it", Quote(id))
 	}
 	return nil
 }

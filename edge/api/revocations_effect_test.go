@@ -22,6 +22,7 @@ func TestARevocationMatchesWhatItsAuthorMeantOrIsRefused(t *testing.T) {
 		`{"sub":"ann","until":"-1h"}`:                  "until",
 		`{"sub":"ann","before":3600}`:                  "precedes every token",
 		`{"sub":"ann\r"}`:                              "line end",
+		`{"sub":" ann "}`:                              "whitespace",
 		`{"jti":"a\nb"}`:                               "line end",
 		`{"sub":"\ufeffann"}`:                          "byte order mark",
 		`{"jti":"` + token + `"}`:                      "claim jti",

@@ -8,8 +8,8 @@ import (
 
 func TestRevocationTimesAreRoundedUp(t *testing.T) {
 	for _, until := range []string{`1800000060`, `"1800000060"`, `1800000059500`, `"2027-01-15T10:00:59.1+02:00"`} {
-		list, _, err := parseRevocations([]byte("\ufeff"+`{"sub":" ann","until":`+until+`}`), time.Unix(1800000000, 0))
-		if err != nil || list[0].Subject != " ann" || list[0].Before.Unix() != 1800000001 || list[0].Until.Unix() != 1800000060 {
+		list, _, err := parseRevocations([]byte("\ufeff"+`{"sub":"a nn","until":`+until+`}`), time.Unix(1800000000, 0))
+		if err != nil || list[0].Subject != "a nn" || list[0].Before.Unix() != 1800000001 || list[0].Until.Unix() != 1800000060 {
 			t.Errorf("until %s: got %v and %v", until, list, err)
 		}
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -64,7 +65,18 @@ func revokeTokens(c *cli.Context, cl *client.Client, p *printer) error {
 	if r, err = cl.Admin().Revoke(c.Context, r); err != nil {
 		return err
 	}
+	warnOfLiteralID(c, r.Subject+r.TokenID)
 	return printRevocations(p, r, []protocol.Revocation{r})
+}
+
+// warnOfLiteralID points out quotes and commas, which are usually a mistake. A claim may contain them, as an LDAP name does.
+func warnOfLiteralID(c *cli.Context, id string) {
+	switch {
+	case strings.Trim(id, `"'“”‘’`) != id:
+		warnf(c, "%q was revoked with its quotes; if the claim has none, repeat the command without them", id)
+	case strings.Contains(id, ","):
+		warnf(c, "%q was revoked as one value; if it is a list, repeat the command for each item", id)
+	}
 }
 
 func listRevocations(c *cli.Context, cl *client.Client, p *printer) error {
