@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
@@ -101,7 +102,7 @@ func (c *Client) ask(ctx context.Context, limit time.Duration, server string, r 
 	if err == nil {
 		defer func() { _ = resp.Body.Close() }()
 		if resp.StatusCode >= 300 {
-			return nil, refusal(resp)
+			return nil, c.attribute(refusal(resp), server)
 		}
 		body, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	}
@@ -117,6 +118,14 @@ func (c *Client) ask(ctx context.Context, limit time.Duration, server string, r 
 		return nil, &silentServer{server, err}
 	}
 	return nil, fmt.Errorf("%w: %s: %w", ErrUnreachable, server, err)
+}
+
+// attribute names the server in an error that speaks of "this node", if there are several.
+func (c *Client) attribute(err error, server string) error {
+	if e, ok := errors.AsType[*protocol.Error](err); ok && len(c.servers) > 1 && strings.Contains(e.Detail, "this node") {
+		e.Detail = server + ": " + e.Detail
+	}
+	return err
 }
 
 // silentServer is a server that was found, but did not answer in time. Other errors of

@@ -20,7 +20,7 @@ func snapshotCommand() *cli.Command {
 		Name: "snapshot", Usage: "save all events and policies to a file, and restore them",
 		Description: `A snapshot contains the policies, the revocations and every retained event acknowledged
 before it started. Webhooks are optional. It excludes keys and presence.
-FILE - is standard output or input. restore and inspect also read gzip.`,
+FILE - is standard output or input. save compresses a FILE named *.gz; restore and inspect read gzip.`,
 		Subcommands: []*cli.Command{
 			{
 				Name: "save", Usage: "write a snapshot", ArgsUsage: "FILE", Action: withClient(1, saveSnapshot),

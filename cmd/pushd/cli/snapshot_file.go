@@ -39,6 +39,9 @@ func isStandardOutput(c *cli.Context, path string) bool {
 // writeSnapshot passes the destination to save, and returns the bytes written. Only a regular file is
 // replaced, atomically and behind any symbolic link. A pipe or a device is written in place.
 func writeSnapshot(c *cli.Context, path string, save func(io.Writer) error) (size int64, err error) {
+	if strings.EqualFold(filepath.Ext(path), ".gz") {
+		save = compressed(save)
+	}
 	if isStandardOutput(c, path) {
 		if _, screen := c.App.Writer.(*terminal); screen {
 			return 0, &usage{"a snapshot is binary; redirect standard output, or name a file", helpFor(c)}
@@ -63,6 +66,16 @@ func writeSnapshot(c *cli.Context, path string, save func(io.Writer) error) (siz
 	}
 	size, err = writeCounted(f, save)
 	return size, cmp.Or(err, f.Close())
+}
+
+func compressed(save func(io.Writer) error) func(io.Writer) error {
+	return func(w io.Writer) error {
+		packer := gzip.NewWriter(w)
+		if err := save(packer); err != nil {
+			return err // without its trailer, gzip reports the data as incomplete
+		}
+		return packer.Close()
+	}
 }
 
 func writeAtomically(path string, save func(io.Writer) error) (size int64, err error) {

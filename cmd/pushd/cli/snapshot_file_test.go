@@ -24,6 +24,10 @@ func TestASnapshotTravelsThroughPipes(t *testing.T) {
 	_, _ = packer.Write([]byte(snapshot))
 	_ = packer.Close()
 	saveFile(t, "nightly.gz", packed.String())
+	mustPushd(t, "", "snapshot", "save", "saved.gz", "--server", from)
+	if saved, _ := os.ReadFile("saved.gz"); !bytes.HasPrefix(saved, []byte("\x1f\x8b")) {
+		t.Errorf("saved.gz starts with %.8q, want gzip", saved)
+	}
 	for _, c := range []struct {
 		in, command, want string
 		code              int
@@ -33,6 +37,7 @@ func TestASnapshotTravelsThroughPipes(t *testing.T) {
 		{"a.b.c", "restore - --token-file - --server " + to, "PUSHD_TOKEN", exitUsage},
 		{"\x28\xb5\x2f\xfd", "inspect -", "zstd -dc", exitFailed},
 		{"", "save . --server " + from, "directory", exitUsage},
+		{"", "inspect saved.gz", "verified", exitOK},
 		{packed.String(), "inspect -", "verified", exitOK},
 		{snapshot, "restore - --topic a --server " + to, "", exitOK},
 		{"", "restore nightly.gz --topic b --server " + to, "", exitOK},
