@@ -5,7 +5,7 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// EarlyGaps brings forward the gaps that [PlacesOf] would report after a consumer has passed some of their events. Saved
+// EarlyGaps brings forward the gaps that [Replica.Places] would report after a consumer has passed some of their events. Saved
 // progress is only a position, so another replica, or a replay that ends there, would miss them. The zero value is ready
 // for one consumer of one partition. It is not safe for concurrent use.
 type EarlyGaps struct {
@@ -18,7 +18,7 @@ type topicEpoch struct {
 	epoch uint64
 }
 
-// DeferredUpTo returns the last position at which [PlacesOf] belatedly reports events that may lie between two
+// DeferredUpTo returns the last position at which [Replica.Places] belatedly reports events that may lie between two
 // positions, 0 if there are none. A consumer that may stop before that position needs [EarlyGaps].
 func (p *Replica) DeferredUpTo(after, upTo uint64, match func(topic string) bool) (position uint64) {
 	p.mu.RLock()

@@ -45,8 +45,10 @@ func (p *Replica) storeUnlogged() {
 	}
 }
 
+// Any reports whether something is owed.
 func (d Deferral) Any() bool { return d.Until != 0 }
 
+// Union returns the deferral that covers both.
 func (d Deferral) Union(other Deferral) Deferral {
 	return Deferral{max(d.Until, other.Until), max(d.Unindexed, other.Unindexed), max(d.Entry, other.Entry), d.Doubted || other.Doubted}
 }

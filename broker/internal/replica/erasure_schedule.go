@@ -12,7 +12,7 @@ import (
 const eraseDelay = time.Minute
 
 // erasureSchedule tracks the deletions whose records are still on disk. It is neither stored nor replicated.
-// Partition.mu guards it.
+// Replica.mu guards it.
 type erasureSchedule struct {
 	enabled bool   // a reclaimer erases for this partition
 	due     int64  // log time at which the waiting deletions become ready, in nanoseconds since 1970; 0: none wait

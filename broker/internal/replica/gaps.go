@@ -140,7 +140,7 @@ func (g *Gap) IsDeletionNotice() bool { return g.To == 0 && g.Reason == protocol
 // The offsets are counted by the index. Records up to the position unindexed may be missing in the index, since their
 // segments were removed or compacted. These events count as lost at that position, from the first offset that the
 // reader has not read, or from 1 if that is not known: the gap is then too large rather than too small. A
-// cursor on its way there carries a [deferral].
+// cursor on its way there carries a [Deferral].
 func (p *Replica) clip(t *topics.Topic, q *Query, upTo, newest, unindexed uint64, g *Gap) bool {
 	after := max(q.After, g.Epoch-1)
 	unindexed = min(unindexed, newest)

@@ -211,7 +211,7 @@ func (p *Replica) decodeState(b []byte) ([]snapshotSegment, error) {
 	return segments, r.Err()
 }
 
-// StateTime returns the time of the newest event in a [PartitionSnapshot]'s state, in nanoseconds since 1970.
+// StateTime returns the time of the newest event in a [Snapshot]'s state, in nanoseconds since 1970.
 func StateTime(state io.ByteReader) (int64, error) {
 	version, err := state.ReadByte()
 	if err != nil {

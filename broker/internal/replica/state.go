@@ -7,7 +7,7 @@ import (
 	"github.com/pushd/pushd/broker/topics"
 )
 
-// replicatedState is what a partition's log determines and a snapshot restores. [Partition.mu] guards it. The logged
+// replicatedState is what a partition's log determines and a snapshot restores. [Replica.mu] guards it. The logged
 // policies and the [lineage] are replicated too, but are read without that lock.
 type replicatedState struct {
 	position uint64 // of the last event
