@@ -148,8 +148,10 @@ export class Socket {
 
   /** Sends a member's current info or status. Under a rate limit, the last value is sent later. @param {Subscription} sub @param {"info"|"status"} field */
   updateMember(sub, field) {
+    const reader = [...this.readers.values()].find((r) => r.sub === sub);
+    if (!reader) return; // the next subscribe has the value
     for (const topic of sub.topics) {
-      this.send({ presence: { topic, [field]: sub.options.presence?.[field], limit: 1 } }, ({ error }) => {
+      this.send({ presence: { sub: reader.id, topic, [field]: sub.options.presence?.[field], limit: 1 } }, ({ error }) => {
         if (!error) return;
         sub.report(replyError(error));
         if (!error.retry_after_ms) return;

@@ -58,11 +58,14 @@ func (c *SubscribeCommand) UnmarshalJSON(text []byte) error {
 	return err
 }
 
+// subscriptionID is the field by which a command names one subscription.
+type subscriptionID struct {
+	Sub *uint64 `json:"sub"`
+}
+
 // UnmarshalJSON reads the topics as a subscribe command does.
 func (c *UnsubscribeCommand) UnmarshalJSON(text []byte) error {
-	var v struct {
-		Sub *uint64 `json:"sub"`
-	}
+	var v subscriptionID
 	o, _, err := readOptions.decode(text)
 	err = cmp.Or(err, json.Unmarshal(text, &v))
 	*c = UnsubscribeCommand{Topics: input.List(o["topic"]...), Sub: v.Sub}
@@ -83,14 +86,15 @@ func (c *HistoryCommand) UnmarshalJSON(text []byte) error {
 
 // UnmarshalJSON accepts the names and values that a subscribe command does.
 func (c *PresenceCommand) UnmarshalJSON(text []byte) error {
+	var v subscriptionID
 	o, _, err := readOptions.decode(text)
-	if err != nil {
+	if err = cmp.Or(err, json.Unmarshal(text, &v)); err != nil {
 		return err
 	}
 	if len(o["topic"]) > 1 {
 		return errors.New("presence takes one topic")
 	}
-	*c = PresenceCommand{Topic: o.Get("topic"), After: startOf(o), Info: rawOption(o, "info"), Status: rawOption(o, "status")}
+	*c = PresenceCommand{Topic: o.Get("topic"), After: startOf(o), Info: rawOption(o, "info"), Status: rawOption(o, "status"), Sub: v.Sub}
 	if c.Limit, err = strconv.Atoi(cmp.Or(o.Get("limit"), "0")); err != nil {
 		return fmt.Errorf("limit is %s, not a whole number", protocol.Quote(o.Get("limit")))
 	}

@@ -115,6 +115,7 @@ type PresenceCommand struct {
 	Info  json.RawMessage `json:"info,omitempty"`
 
 	Status json.RawMessage `json:"status,omitempty"` // replaces the status in the same way; null clears it
+	Sub    *uint64         `json:"sub,omitempty"`    // id of the subscribe command that Info and Status apply to; nil: all in the topic
 }
 
 // RefreshCommand replaces the connection's token by another one with the same sub. The

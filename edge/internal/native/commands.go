@@ -114,7 +114,7 @@ func (p peer) presence(command *wire.Command) error {
 		return err
 	}
 	replyLater(p, command, "presence", wire.AppendPresence, func(done func(protocol.PresenceList, error)) {
-		p.socket.Session().Members(session.MembersQuery{Topic: c.Topic, After: c.After, Limit: limit, Info: c.Info, Status: c.Status}, done)
+		p.socket.Session().Members(session.MembersQuery{Topic: c.Topic, After: c.After, Limit: limit, Info: c.Info, Status: c.Status, Sub: c.Sub}, done)
 	})
 	return nil
 }

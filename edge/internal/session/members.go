@@ -9,9 +9,10 @@ import (
 // MembersQuery asks for a page of a topic's members.
 type MembersQuery struct {
 	Topic, After string
-	Limit        int    // 0 returns only their number
-	Info         []byte // if not empty, it replaces the client's own info first
-	Status       []byte // the same for its status
+	Limit        int     // 0 returns only their number
+	Info         []byte  // if not empty, it replaces the client's own info first
+	Status       []byte  // the same for its status
+	Sub          *uint64 // the subscription that Info and Status apply to; nil: all
 }
 
 // Members lists a topic's members.
@@ -46,6 +47,9 @@ func (s *Session) updateMember(q MembersQuery) error {
 	}
 	found := false
 	for sub := range s.all {
+		if q.Sub != nil && (sub.id == nil || *sub.id != *q.Sub) {
+			continue
+		}
 		one := sub.presence().in(q.Topic)
 		if found = found || one != nil; one != nil && info != nil {
 			one.Update(info)
@@ -53,6 +57,9 @@ func (s *Session) updateMember(q MembersQuery) error {
 		if room, ok := one.(api.RoomAttendance); ok && status != nil {
 			room.SetStatus(status)
 		}
+	}
+	if !found && q.Sub != nil {
+		return protocol.BadRequest.Errorf("subscription %d is not present in %s; sub is the id of a subscribe command with presence", *q.Sub, protocol.Quote(q.Topic))
 	}
 	if !found {
 		return protocol.BadRequest.Errorf("this connection is not present in %s; subscribe to it with presence first", protocol.Quote(q.Topic))
