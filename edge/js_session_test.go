@@ -74,6 +74,36 @@ await client.publish("private", "a fixed token stays");
 `)
 }
 
+func TestTheNextUserDoesNotWaitForTheLastUsersToken(t *testing.T) {
+	newGuarded(t, "").playScript(jsUsers(t) + `
+let user = new Promise(() => {});
+const c = new Client({ url, getToken: () => user }), { setTimeout } = globalThis;
+const earlier = [c.publish("shared.a", 0), c.publishBatch([{ topic: "shared.a", data: 1 }]), c.publish("shared.a", 2), c.history("shared.a")];
+let timeOut;
+globalThis.setTimeout = (then) => void (timeOut = then);
+c.close();
+globalThis.setTimeout = setTimeout;
+user = cy;
+await c.publish("shared.a", "from cy");
+timeOut();
+await Promise.all(earlier.map((call) => assert.rejects(call, { code: "no_token", temporary: false })));
+assert.deepEqual(await stored("shared.a"), ["from cy"]);
+`)
+}
+
+func TestAMemberUpdateAppliesOnlyToItsSubscription(t *testing.T) {
+	s, h := newPresenceSite(t)
+	s.playScript(`
+const join = (member) => watch(client, "room", { presence: { member } }), ann = await join("ann"), bob = await join("bob");
+assert.equal(client.sockets.size, 1);
+ann.setInfo(1);
+bob.setInfo(2);
+await client.publish("room", "after the updates");
+await bob.want("after the updates");
+`)
+	h.want(t, "join room ann", "join room bob", "update room ann1", "update room bob2")
+}
+
 func TestTheJavaScriptConnectionStateIgnoresRouteChanges(t *testing.T) {
 	newSite(t).playScript(`
 const page = new EventTarget();

@@ -9,9 +9,11 @@ import { blocks } from "./wire.js";
 export async function* sseBlocks(body, alive = () => {}) {
   async function* text() {
     const reader = body.getReader(), decoder = new TextDecoder();
-    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    for (;;) {
+      const { value, done } = await reader.read();
+      if (done) return;
       alive();
-      yield decoder.decode(chunk.value, { stream: true });
+      yield decoder.decode(value, { stream: true });
     }
   }
   for await (const { event, ...block } of blocks(text())) yield { event: event || (block.data === undefined ? "" : "message"), ...block };

@@ -26,7 +26,7 @@ export function startPosition(after) { return after instanceof Date ? "@" + afte
 /** An event's headers as strings, without those that are null or undefined. @param {any} headers @returns {string[][]} */
 export function headerEntries(headers) {
   /** @type {[string, any][]} */
-  const entries = headers?.[Symbol.iterator] ? Array.from(headers) : Object.entries(headers ?? {});
+  const entries = headers?.[Symbol.iterator] ? [...headers] : Object.entries(headers ?? {});
   return entries.filter(([, value]) => value !== undefined && value !== null).map(([name, value]) => [name, String(value)]);
 }
 
@@ -48,7 +48,7 @@ export function encode(data) {
 }
 
 /** @param {unknown} value */
-function kindOf(value) { return Object.prototype.toString.call(value).slice(8, -1); }
+function kindOf(value) { return {}.toString.call(value).slice(8, -1); }
 
 /**
  * A JSON.stringify replacer that rejects objects whose contents would become {}. Inside a payload that
@@ -60,5 +60,5 @@ function rejectOpaque(key, value) {
   const kind = kindOf(value);
   if (/^(Object|Array|String|Number|Boolean)$/.test(kind) || ArrayBuffer.isView(value) || Object.keys(value).length) return value;
   if (key && !(value.size || value.byteLength || value.keys?.().next?.().done === false)) return value;
-  throw new TypeError(`publish: JSON cannot represent the ${kind}${key && ` in "${key}"`}; convert it to a plain object, an array or a string`);
+  throw new TypeError(`publish: JSON cannot represent the ${kind}${key && ` in "${key}"`}; convert it to a plain object or an array`);
 }

@@ -187,7 +187,7 @@ export class TopicQueue {
     const response = await (socket ? socket.publish(event) :
       client.attempt(...single ? await event.request(client) : batchRequest(items, event.ack), failures + 1, this.tokens));
     const results = single ? [response] : response?.results;
-    if (results?.length !== calls.length) throw new PushdError("unreachable", "the response to a batch does not have a result for each event");
+    if (results?.length !== calls.length) throw new PushdError("unreachable", "the response to a batch is incomplete");
     calls.forEach((call, i) => results[i].error || call.settle(results[i]));
     const at = calls.findIndex((_, i) => results[i].error);
     if (at !== 0 && failures) for (const call of [...calls, ...this.waiting]) call.failures = 0;

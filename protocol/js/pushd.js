@@ -146,7 +146,7 @@ export class Client {
 
   /** @param {ClientOptions} [options] */
   constructor({ url = "", token = "", getToken, ...options } = {}) {
-    this.nodes = [url].flat().flatMap((u) => String(u).split(",")).map(nodeURL);
+    this.nodes = String(url).split(",").map(nodeURL);
     this.tokens = new Tokens(this, token);
     this.getToken = getToken;
     this.options = { timeoutMs: 5000, pingMs: 25000, climbMs: 30000, WebSocket: globalThis.WebSocket, ...options };
@@ -259,7 +259,7 @@ export class Client {
    * @param {string} [token] @returns {Promise<void>}
    */
   async refreshToken(token) {
-    if (token === undefined && !this.getToken) throw new TypeError("refreshToken: pass a token, or give the client a getToken");
+    if (token === undefined && !this.getToken) throw new TypeError("refreshToken: pass a token, or set getToken");
     const { tokens } = this;
     if (tokens.fetching) await tokens.fetching.catch(() => {}); // it may predate the change of permissions
     if (tokens === this.tokens) tokens.token = token ?? await tokens.fetch();
@@ -270,6 +270,7 @@ export class Client {
 
   /** Closes all subscriptions, and discards the token if there is a getToken. Earlier calls finish with the old token. */
   close() {
+    this.tokens.close();
     this.tokens = new Tokens(this, this.getToken ? "" : this.token);
     for (const sub of this.subscriptions) sub.close();
   }
@@ -356,7 +357,7 @@ export class Client {
 
   /** @internal Begins a request. @param {string} path @param {RequestInit} init @param {TimeLimit} limit */
   async open(path, init, limit, tokens = this.tokens) {
-    const base = this.base, { credentials, fetch = globalThis.fetch } = this.options;
+    const { base } = this, { credentials, fetch = globalThis.fetch } = this.options;
     try {
       for (let again = false; ; again = true) {
         limit.clear(); // whoever signs in may take their time
@@ -408,7 +409,7 @@ export class Client {
     const next = this.transports.indexOf(via) + 1;
     if (next === this.transports.length) return false;
     this.level = Math.max(this.level, next);
-    if (!this.climbing) this.climbing = this.climb().finally(() => { this.climbing = undefined; });
+    this.climbing ??= this.climb().finally(() => { this.climbing = undefined; });
     return true;
   }
 
@@ -429,16 +430,15 @@ export class Client {
   /** @internal Whether a transport gets through. @param {Transport} via @param {string[]} topics @returns {Promise<boolean>} */
   probe(via, topics) {
     return new Promise((resolve) => {
-      const onState = (/** @type {State} */ s) => { if (s === "closed") resolve(false); };
-      const sub = new Subscription(this, topics, { via, onState, onError: () => sub.close() });
+      const sub = new Subscription(this, topics, { via, onError: () => sub.close() });
+      sub.done.then(() => resolve(false));
       sub.opened = () => { resolve(true); sub.close(); }; // long polls are "open" before one has waited
     });
   }
 
   /** @internal A WebSocket that takes one more subscription. @param {Subscription} sub */
   socketFor(sub) {
-    for (const s of this.sockets) if (s.takes(sub)) return s;
-    return new Socket(this);
+    return [...this.sockets].find((socket) => socket.takes(sub)) ?? new Socket(this);
   }
 }
 

@@ -116,7 +116,7 @@ export class SharedStream {
         rest = lines.pop() ?? "";
         for (const line of lines) if (/^(data: )?\{/.test(line)) this.receive(x, parse(line.slice(line.indexOf("{"))), line.length);
       }
-      if (x.opening.size) throw new Error("the response ended before all subscriptions were open");
+      if (x.opening.size) throw new Error("the stream ended before it began");
     } finally {
       limit.end();
     }

@@ -203,7 +203,7 @@ export class Subscription {
     const { client } = this;
     if (client.tab.cached) return new Promise((resolve) => this.lap.signal.addEventListener("abort", resolve));
     if (this.via === "ws") {
-      if (!client.options.WebSocket) throw new PushdError("no_websocket", "this runtime has no WebSocket: omit via, or pass an implementation as the WebSocket option, such as npm's ws", 400);
+      if (!client.options.WebSocket) throw new PushdError("no_websocket", "this runtime has no WebSocket: omit via, or pass npm's ws as the WebSocket option", 400);
       this.socket = client.socketFor(this);
       this.base = this.socket.base;
       return readPushes(this, this.socket);

@@ -61,12 +61,8 @@ export class Tab {
   review() {
     return this.decided = this.decided.then(async () => {
       const { competing } = this;
-      if (competing) {
-        this.unlock ??= await tryLock("pushd " + this.client.nodes[0]);
-      } else {
-        this.unlock?.();
-        this.unlock = undefined;
-      }
+      if (!competing) this.unlock?.();
+      this.unlock = competing ? this.unlock ?? await tryLock("pushd " + this.client.nodes[0]) : undefined;
       const yielding = competing && !this.unlock;
       if (yielding === this.yielding) return;
       this.yielding = yielding;
@@ -83,7 +79,7 @@ function tryLock(name) {
   return new Promise((resolve) => {
     const locks = globalThis.navigator?.locks; // only in secure contexts
     if (!locks) return resolve(undefined);
-    const hold = () => new Promise((release) => resolve(() => release(undefined)));
+    const hold = () => new Promise((release) => resolve(/** @type {() => void} */ (release)));
     locks.request(name, { ifAvailable: true }, (lock) => lock && hold()).catch(() => {}).then(() => resolve(undefined));
   });
 }

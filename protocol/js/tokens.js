@@ -26,10 +26,23 @@ export class Tokens {
 
   /** Replaces the token. After a failure the previous one stays in use. @returns {Promise<string>} */
   fetch() {
-    return this.fetching ??= (async () => this.client.getToken?.())().then(
+    return this.fetching ??= new Promise((resolve, reject) => {
+      this.stop = reject;
+      (async () => this.client.getToken?.())().then(resolve, reject);
+    }).then(
       (token) => (this.token = token ?? ""),
-      (err) => { throw new PushdError("no_token", `getToken failed: ${err?.message}`); },
-    ).finally(() => { this.fetching = undefined; });
+      (err) => { throw new PushdError("no_token", `getToken failed: ${err?.message}`, this.renewable ? 0 : 401); },
+    ).finally(() => {
+      clearTimeout(this.timer);
+      if (this.renewable) this.fetching = undefined; // otherwise the result is final
+    });
+  }
+
+  /** Limits the wait for a pending getToken, and lets the next user's publishes pass those that depend on it. */
+  close() {
+    if (!this.fetching) return;
+    this.client.publisher.tails.clear();
+    this.timer = setTimeout(() => this.stop?.(new Error("timed out")), this.client.options.timeoutMs);
   }
 
   /** Forgets an expired or revoked token; false if there is no way to get another. @param {string} used */

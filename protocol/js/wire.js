@@ -48,12 +48,12 @@ function dispatchAbort() { abortHandlers.get(this)?.forEach((handle) => handle()
 export class TimeLimit {
   /** @param {number} ms @param {AbortSignal?} [wanted] */
   constructor(ms, wanted) {
+    this.ms = ms;
     this.aborter = new AbortController();
     this.signal = this.aborter.signal;
-    this.ms = ms;
-    this.stop = () => this.aborter.abort(wanted?.reason);
-    this.detach = onAbort(wanted, this.stop);
-    if (wanted?.aborted) this.stop();
+    const stop = () => this.aborter.abort(wanted?.reason);
+    this.detach = onAbort(wanted, stop);
+    if (wanted?.aborted) stop();
     this.set(ms);
   }
 
@@ -75,12 +75,16 @@ export class TimeLimit {
 
 /** The text of an answer, as it comes. @param {Response} r @param {TimeLimit} limit @param {() => number} silenceMs @returns {AsyncGenerator<string>} */
 export async function* chunks(r, limit, silenceMs) {
-  limit.set(silenceMs());
-  if (!r.body) return yield await r.text();
-  const reader = r.body.getReader(), decoder = new TextDecoder();
+  const reader = r.body?.getReader(), decoder = new TextDecoder(), { signal } = limit;
   for (;;) {
     limit.set(silenceMs());
-    const { value, done } = await reader.read();
+    if (!reader) return yield await r.text();
+    // In Node, a read never settles if the request is aborted after its last byte has arrived.
+    const { value, done } = await new Promise((resolve, reject) => {
+      signal.onabort = () => reject(signal.reason);
+      if (signal.aborted) reject(signal.reason);
+      reader.read().then(resolve, reject);
+    });
     limit.clear(); // the reader may take its time
     if (done) return;
     yield decoder.decode(value, { stream: true });
@@ -114,7 +118,7 @@ export async function* blocks(text) {
 export async function responseError(r, base) {
   const p = await r.json().catch(() => null) ?? {};
   const header = r.headers?.get("Retry-After") ?? "";
-  const askedMs = Number.isNaN(Number(header)) ? Date.parse(header) - Date.now() : Number(header) * 1000;
+  const askedMs = isNaN(+header) ? Date.parse(header) - Date.now() : +header * 1000;
   const waitMs = Math.min(Math.max(0, (p.retry_after_ms ?? askedMs) || 0), LONGEST_RETRY_AFTER_MS);
   const coded = typeof p.code === "string";
   const err = new PushdError(coded ? p.code : "http_" + r.status, p.detail ?? `${base} returned ${r.status} ${r.statusText}`, r.status, waitMs);
@@ -130,7 +134,7 @@ export function decode(event) {
 /** @param {any} data a string, an ArrayBuffer or a view of one */
 export function toBase64(data, forURL = false) {
   if (typeof data === "string") data = new TextEncoder().encode(data);
-  const bytes = ArrayBuffer.isView(data) ? new Uint8Array(data.buffer, data.byteOffset, data.byteLength) : new Uint8Array(data);
+  const bytes = new Uint8Array(data.buffer ?? data, data.byteOffset, data.byteLength);
   const text = btoa(Array.from(bytes, (b) => String.fromCharCode(b)).join(""));
   return forURL ? text.replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "") : text;
 }
@@ -140,7 +144,7 @@ export function parse(text) {
   try {
     return JSON.parse(text);
   } catch {
-    throw new PushdError("unreachable", "the response is not from pushd; a proxy may have replaced it");
+    throw new PushdError("unreachable", "the response is not from pushd; check the proxy");
   }
 }
 
@@ -170,7 +174,7 @@ export function temporary(err) { return err?.temporary ?? true; }
 
 export function newID() {
   // randomUUID exists on https pages only, and Node 18 has no global crypto. An id must be unique, not secret.
-  const bytes = globalThis.crypto?.getRandomValues?.(new Uint8Array(16)) ?? Uint8Array.from({ length: 16 }, () => Math.random() * 256);
+  const bytes = globalThis.crypto?.getRandomValues?.(new Uint8Array(16)) ?? new Uint8Array(16).map(() => Math.random() * 256);
   return Array.from(bytes, (b) => b.toString(16).padStart(2, "0")).join("");
 }
 
@@ -184,14 +188,14 @@ export function sleep(ms, signal, idle) {
   return new Promise((resolve) => {
     const done = () => {
       clearTimeout(timer);
-      signal?.removeEventListener("abort", done);
+      detach();
       resolve();
     };
+    const detach = onAbort(signal, done);
     /** @type {any} */
     const timer = setTimeout(done, ms);
     if (idle) timer.unref?.();
     if (signal?.aborted) done();
-    signal?.addEventListener("abort", done);
   });
 }
 
@@ -204,6 +208,6 @@ export function escapeSegment(text) {
   if (typeof text !== "string" && typeof text !== "number") throw new TypeError(`escapeSegment: got ${typeof text}, want a string`);
   return Array.from(new TextEncoder().encode(String(text)), (byte) => {
     const c = String.fromCharCode(byte);
-    return /[\w:@=-]/.test(c) ? c : "~" + byte.toString(16).toUpperCase().padStart(2, "0");
+    return /[\w:@=-]/.test(c) ? c : "~" + byte.toString(16).padStart(2, "0").toUpperCase();
   }).join("");
 }

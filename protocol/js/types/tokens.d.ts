@@ -7,6 +7,8 @@ import type { Client } from "./pushd.js";
 export declare class Tokens {
     client: Client;
     token: string;
+    stop: ((reason?: any) => void) | undefined;
+    timer: number | undefined;
     /** @type {Promise<string> | undefined} */
     fetching: Promise<string> | undefined;
     doubted: boolean;
@@ -17,6 +19,8 @@ export declare class Tokens {
     current(): Promise<string>;
     /** Replaces the token. After a failure the previous one stays in use. @returns {Promise<string>} */
     fetch(): Promise<string>;
+    /** Limits the wait for a pending getToken, and lets the next user's publishes pass those that depend on it. */
+    close(): void;
     /** Forgets an expired or revoked token; false if there is no way to get another. @param {string} used */
     drop(used: string): boolean;
     /**

@@ -15,10 +15,9 @@ export declare class PushdError extends Error {
 export declare function onAbort(signal: AbortSignal | null | undefined, handle: () => void): () => void;
 /** Aborts a request that takes too long, or that is no longer wanted. */
 export declare class TimeLimit {
+    ms: number;
     aborter: AbortController;
     signal: AbortSignal;
-    ms: number;
-    stop: () => void;
     detach: () => void;
     timer: number | undefined;
     /** @param {number} ms @param {AbortSignal?} [wanted] */
