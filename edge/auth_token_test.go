@@ -45,7 +45,9 @@ func TestAWrongClaimIsNamed(t *testing.T) {
 	for claims, want := range map[string]string{
 		`{"sub":42}`:                  "sub is a number; it must be a string",
 		`{"cap":{"room":"sub"}}`:      `cap: the permissions of \"room\" are a string`,
-		`{"cap":["room"]}`:            "cap is a list; it must be an object",
+		`{"cap":["room"]}`:            `\"room\" must have the form pattern=permissions`,
+		`{"cap":["a b=sub"]}`:         `cap: entry \"a b=sub\"`,
+		`{"cap":[1]}`:                 "cap is a list; it must be an object",
 		`{"cap":{"room":["fly"]}}`:    `\"fly\" is not a permission`,
 		`{"exp":"tomorrow"}`:          "exp is a string; it must be a number of seconds",
 		`{"aud":{}}`:                  "aud is an object",

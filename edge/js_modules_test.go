@@ -199,3 +199,46 @@ for (const via of transports) {
 }
 `)
 }
+
+func TestCreateTokenRejectsThePermissionsThatANodeRejects(t *testing.T) {
+	newGuarded(t, "").playScript(jsImport(t, "createToken", "server.js") + fmt.Sprintf("const secret = %q;", testSecret) + `
+const { createHmac } = await import("node:crypto");
+const sign = (cap) => {
+  const text = [{ alg: "HS256" }, { cap, exp: 9999999999 }].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return text + "." + createHmac("sha256", secret).update(text).digest("base64url");
+};
+const patterns = ["", "a b", "a..b", "a.", "a.**.b", "a*", "é", "a|b", "{sub}", "a\n", "a=b", "*.a.**", "$", "$*", "$*.a", "$**", "$**.a", "$a.**", "a.$b", "x".repeat(255), "x".repeat(256)];
+const entries = ["a=subscribe", "a=Sub", "a=", "a=,", "a= sub", " a=sub, pub;", "a=sub, b=pub", "a=sub b", "a=sub,pub,hist,pres,end,own,admin,*"];
+for (const cap of [...patterns.flatMap((p) => [[p + "=sub"], { [p]: ["sub"] }]), ...entries.map((entry) => [entry]), { a: [] }, { a: ["read"] }, { a: [1] }, { a: ["sub,pub"] },
+  ...[512, 513].map((n) => range(n).map((i) => i + "=sub"))]) {
+  const { code } = await new Client({ url, token: sign(cap) }).history("a").catch((err) => err), create = () => createToken({ secret, sub: "ann", cap });
+  (code === "bad_token" ? assert.throws : assert.doesNotThrow)(create, TypeError, JSON.stringify(cap));
+}
+`)
+}
+
+func TestAStreamThatItsWriterCannotEndFailsItsReaders(t *testing.T) {
+	newGuarded(t, "").playScript(jsImport(t, "createResumableStreamContext, createToken", "server.js") + jsStreams + fmt.Sprintf("const secret = %q;", testSecret) + `
+const limited = context({ client: new Client({ url, token: createToken({ secret, sub: "w", cap: ["streams.*=pub,sub,hist"] }) }), silenceMs: 10000 });
+for (const stream of [await limited.createNewResumableStream("a", () => ReadableStream.from(["kept"])), await limited.resumeExistingStream("a")]) {
+  const chunks = stream.getReader();
+  assert.equal((await chunks.read()).value, "kept");
+  await assert.rejects(chunks.read(), { code: "stream_failed" });
+}
+assert.deepEqual(logged.map(([, err]) => err.code), ["forbidden"]);
+`)
+}
+
+func TestAClosedSubscriptionDoesNotWaitForItsResponse(t *testing.T) {
+	newSite(t).playScript(`
+const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
+const block = new TextEncoder().encode('data: {"data":1}\n\n');
+const stuck = new Client({ url, fetch: async () => new Response(new ReadableStream({ start: (c) => c.enqueue(block) }), { headers: { "Content-Type": "text/event-stream" } }) });
+for (const when of [(close) => close(), setImmediate]) {
+  const sub = stuck.subscribe("a", { via: "sse", onEvent: () => when(() => sub.close()) });
+  await until(() => sub.closed);
+  await new Promise(setImmediate);
+  assert.deepEqual([sub.state, timers()], ["closed", 0]);
+}
+`)
+}

@@ -59,7 +59,7 @@ func (c *capClaim) setEntries(entries ...string) error {
 	*c = capClaim{}
 	for _, entry := range entries {
 		if err := capJSON(*c).addText(entry); err != nil {
-			return err
+			return &nameError{fmt.Sprintf("entry %s: %v", protocol.Quote(entry), err)}
 		}
 	}
 	return nil

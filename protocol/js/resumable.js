@@ -107,7 +107,7 @@ class StoredStream {
     try {
       source = makeStream().getReader();
     } catch (err) {
-      await this.end("failed").catch(console.error);
+      await this.finish("failed");
       throw err;
     }
     const writing = this.write(source, start.cursor);
@@ -137,7 +137,17 @@ class StoredStream {
     watcher.close();
     if (isStop()) return;
     if (signal.aborted) console.error(`pushd: the stream ${this.topic} failed:`, signal.reason);
-    await this.end(signal.aborted ? "failed" : "complete").catch(console.error);
+    await this.finish(signal.aborted ? "failed" : "complete");
+  }
+
+  /** Ends the topic. If it cannot, as without the permission end, an event that is not a chunk makes the readers fail. @param {string} outcome */
+  async finish(outcome) {
+    try {
+      await this.end(outcome);
+    } catch (err) {
+      console.error(`pushd: the stream ${this.topic} could not be ended:`, err);
+      await this.client.publish(this.topic, "", { type: "failed" }).catch(console.error);
+    }
   }
 
   /** @param {ReadableStreamDefaultReader<string>} source @param {AbortController} halt aborted by the first failed publish */

@@ -26,6 +26,10 @@ export * from "./resumable.js";
 
 const MIN_SECRET_BYTES = 16;
 const MAX_TOKEN_LENGTH = 16384;
+const MAX_GRANTS = 512;
+const MAX_TOPIC_LENGTH = 255;
+const PATTERN = /^(\$\*\*|(\$(?!\*))?((\*|[\w:~@=-]+)\.)*(\*\*?|[\w:~@=-]+))$/;
+const PERMISSIONS = ["sub", "pub", "hist", "pres", "end", "own", "admin", "*"];
 const WEBHOOK_TOLERANCE_SECONDS = 300;
 const MAX_SIGNATURES = 16; // checked per request
 const UNIT_SECONDS = new Map([["", 1], ["s", 1], ["m", 60], ["h", 3600], ["d", 86400]]);
@@ -41,6 +45,7 @@ export function createToken({ secret, sub, cap, ttl = 3600, info, rate, jti, iss
   if (misnamed) throw new TypeError(`createToken: unknown option ${misnamed}`);
   if (!(typeof sub === "string" && sub) && !Number.isFinite(sub)) throw new TypeError("createToken: sub must be the user's id");
   if (!isCap(cap)) throw new TypeError('createToken: cap must be a list such as ["chat.**=sub,pub"], or an object such as {"chat.**": ["sub", "pub"]}');
+  checkGrants(Array.isArray(cap) ? cap.flatMap(parseEntry) : Object.entries(cap));
   // Nodes read any other rate as unlimited.
   if (rate !== undefined && !(rate > 0 && rate < Infinity)) throw new TypeError("createToken: rate must be a positive number; omit it for no limit");
   const iat = Math.floor(Date.now() / 1000), claims = { sub: String(sub), cap, info, rate, jti, iss, aud, iat, exp: iat + seconds(ttl) };
@@ -52,8 +57,30 @@ export function createToken({ secret, sub, cap, ttl = 3600, info, rate, jti, iss
 
 /** @param {any} cap */
 function isCap(cap) {
-  if (Array.isArray(cap)) return cap.every((entry) => typeof entry === "string" && /.=[^=]+$/.test(entry));
+  if (Array.isArray(cap)) return cap.every((entry) => typeof entry === "string");
   return Object.prototype.toString.call(cap) === "[object Object]" && Object.values(cap).every(Array.isArray);
+}
+
+/** Splits an entry of cap as nodes do: each word with an equals sign starts a pattern. @param {string} entry @returns {[string, string[]][]} */
+function parseEntry(entry) {
+  return entry.trim().split(/[\s,;](?=[^\s,;]*=)/).map((part) => {
+    const at = part.lastIndexOf("="), permissions = part.slice(at + 1).match(/[^\s,;]+/g);
+    if (at < 0 || !permissions) throw new TypeError(`createToken: cap has ${JSON.stringify(entry)}, want pattern=permissions without spaces in the pattern, such as "chat.**=sub,pub"`);
+    return [part.slice(0, at), permissions];
+  });
+}
+
+/** @param {[string, string[]][]} grants patterns with their permissions */
+function checkGrants(grants) {
+  if (new Set(grants.map(([pattern]) => pattern)).size > MAX_GRANTS) throw new TypeError(`createToken: cap has more than ${MAX_GRANTS} patterns; grant a prefix instead of many topics`);
+  for (const [pattern, permissions] of grants) {
+    if (pattern.length > MAX_TOPIC_LENGTH || !PATTERN.test(pattern)) {
+      throw new TypeError(`createToken: ${JSON.stringify(pattern)} in cap is not a topic or pattern; use escapeSegment for text such as a user's id`);
+    }
+    for (const name of permissions) {
+      if (!PERMISSIONS.includes(name)) throw new TypeError(`createToken: ${JSON.stringify(name)} in cap is not a permission; use ${PERMISSIONS.join(", ")}`);
+    }
+  }
 }
 
 /** @param {number|string} ttl */
