@@ -69,7 +69,11 @@ func (a *Admin) Connections(ctx context.Context, q protocol.ConnectionQuery) (pr
 
 // Rejections lists the connects, subscribes and publishes that the nodes refused recently, newest first.
 func (a *Admin) Rejections(ctx context.Context) (protocol.RejectionList, error) {
-	return getJSON[protocol.RejectionList](ctx, a.client, "/v1/rejections")
+	list, err := getJSON[protocol.RejectionList](ctx, a.client, "/v1/rejections")
+	if protocol.CodeOf(err) == protocol.NoSuchRoute {
+		err = protocol.UpgradePending.Errorf("%s is too old to list rejections; upgrade it", a.client.Server())
+	}
+	return list, err
 }
 
 // Disconnect closes the connection with an ID from [Admin.Connections].

@@ -49,7 +49,7 @@ func TestAnEmptySelectorIsRefusedByEveryCommand(t *testing.T) {
 	tried := 0
 	eachCommand(newApp(nil, nil, nil).Commands, nil, func(words []string, c *cli.Command) {
 		for _, flag := range flagNames([]*cli.Command{c}) {
-			if !slices.Contains([]string{"--type", "--header", "-H", "--before", "--topic", "--event-id"}, flag) &&
+			if !slices.Contains([]string{"--type", "--header", "-H", "--before", "--topic", "--id", "--event-id"}, flag) &&
 				!(c.HasName("ls") && slices.Contains([]string{"--owner", "--sub", "--node"}, flag)) {
 				continue
 			}
@@ -126,6 +126,21 @@ func TestAttemptsAreFilteredAndAnErrorPageTakesOneLine(t *testing.T) {
 	}
 	if !strings.Contains(got, "<html> <body>xx") || !strings.HasSuffix(got, "x…\n") || len(got) > 250 {
 		t.Errorf("got %q, want the start of the page", got)
+	}
+	if got, _, _ := runWithInput("", "webhooks attempts wh_1"); strings.Count(got, "\n") != 2 || !strings.Contains(got, strings.Repeat("x", 500)) {
+		t.Errorf("in a pipe: got %q, want the whole page on one line", got)
+	}
+}
+
+func TestRejectionsOfAnOldNodeAskForAnUpgrade(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusNotFound)
+		_, _ = io.WriteString(w, `{"status":404,"code":"no_such_route","detail":"no such route"}`)
+	}))
+	defer server.Close()
+	if _, talk, code := runWithInput("", "rejections --server "+server.URL); code != exitFailed || !strings.Contains(talk, "upgrade it") {
+		t.Errorf("got exit code %d and %q, want a request to upgrade", code, talk)
 	}
 }
 

@@ -69,6 +69,14 @@ func TestDevPrintsASecretAndTokensThatWork(t *testing.T) {
 	}
 }
 
+func TestDevSaysThatKeysTurnAuthenticationOn(t *testing.T) {
+	keyFile := t.TempDir() + "/key"
+	mustPushd(t, "", "keygen", keyFile)
+	if out := startDevCommand(t, "--auth-hs256-key-file "+keyFile); !strings.Contains(out, "Authentication is on") {
+		t.Errorf("got %s, want a line about authentication", out)
+	}
+}
+
 func TestDevRefusesWhatWouldMakeItPermanentOrOpen(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--data-dir d": "pushctl agent", "--join 127.0.0.1:1": "pushctl agent", "--auth --insecure-no-auth": "cannot be combined", "--auth --auth-hs256-key-file absent": "absent",

@@ -318,14 +318,11 @@ func deadLettersCommand() *cli.Command {
 	})
 }
 
-// excerpt shortens a response, such as an HTML error page, to fit a line of a terminal.
+// excerpt puts a response, such as an HTML error page, on one line, and shortens it for a terminal.
 func excerpt(p *printer, body string) string {
 	const most = 60 // characters
-	if _, ok := p.out.(*terminal); !ok {
-		return body
-	}
 	text := []rune(strings.Join(strings.Fields(body), " "))
-	if len(text) > most {
+	if _, ok := p.out.(*terminal); ok && len(text) > most {
 		text = append(text[:most], '…')
 	}
 	return string(text)

@@ -18,6 +18,8 @@ func printDev(cfg DevConfig, settings Config, login devLogin, nodes []*Node, too
 	_, _ = fmt.Fprintf(out, "%d node%s, data in a temporary directory (removed on exit)\n", len(nodes), plural)
 	if cfg.Auth {
 		login.print(out, program)
+	} else if settings.auth().Any() {
+		_, _ = fmt.Fprint(out, "\nAuthentication is on, because keys are configured. Set PUSHD_TOKEN to a token or an API key, or add --auth to print tokens.\n")
 	}
 	if settings.auth().Any() {
 		curl += ` -H "Authorization: Bearer $PUSHD_TOKEN"`
