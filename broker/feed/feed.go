@@ -133,7 +133,8 @@ func (f *Feed) Latest(topic string, acked uint64) (position, offset uint64, dele
 func (f *Feed) Reaches(q *Query, position uint64) bool {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.upTo >= position && f.isCurrent() && f.serves(q)
+	_, knowsEnd := f.allEnded(q, &Result{}) // without that, Read refers the reader to a replica
+	return f.upTo >= position && f.isCurrent() && f.serves(q) && knowsEnd
 }
 
 // Since returns the position from which on the feed has everything for a query, as far as that is known.
