@@ -15,6 +15,9 @@ import (
 // momentsVersion is the first peer protocol version whose cursors hold the moment of their start.
 const momentsVersion = 7
 
+// maxReads is the number of remote reads for one page from which a node counts as spinning.
+const maxReads = 1000
+
 // cluster is three storage nodes and an edge node in one synctest bubble. One node leads all partitions.
 type cluster struct {
 	nodes   map[string]*node
@@ -146,7 +149,9 @@ func (n *node) Call(ctx context.Context, to string, method uint8, request []byte
 	if method == broker.MethodRead && err == nil {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.asked = append(n.asked, n.nodes[to])
+		if n.asked = append(n.asked, n.nodes[to]); len(n.asked) > maxReads {
+			return nil, broker.ErrUnreachable // the caller pauses, so that fake time reaches its timeout
+		}
 	}
 	return response, err
 }

@@ -62,6 +62,9 @@ func (s *subscriber) read(q request) (upToDate bool) {
 		fail("rejected", "cursor of %d characters: %v", len(s.after), err)
 	}
 	page, ok := s.fetch(q)
+	if len(q.node.asked) > maxReads {
+		fail("stall", "one page takes more than %d remote reads", maxReads)
+	}
 	if ok && s.changed {
 		s.choose(s.selection(q.node, start, before))
 		s.changed = false
