@@ -47,6 +47,13 @@ func (s *Server) recordRequest(r *http.Request, who *auth.Principal, topic strin
 	}, api.ErrorOf(err))
 }
 
+// batchRejections records the failed events of batches.
+type batchRejections struct{ server *Server }
+
+func (b batchRejections) Record(r *http.Request, topic string, err error) {
+	b.server.recordRequest(r, api.PrincipalOf(r), topic, err)
+}
+
 // record records the rejection of a request that a loop serves.
 func (t *readRoute) record(r *httpconn.Request, err error) {
 	s, conn, e := t.worker.server, r.Conn.Raw(), api.ErrorOf(err)

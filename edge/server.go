@@ -160,7 +160,7 @@ func newServer(o Options, source fanout.Source) *Server {
 	}
 	s.loops = loop.NewGroup(loop.Options{Loops: o.loops, NoEpoll: o.noEpoll, Log: o.Log, Limiter: &s.limiter, Tasks: &s.tasks, Worker: s.newWorker, MemoryBytes: o.Limits.ClientMemoryBytes})
 	s.history.Memory = s.loops.Memory.Usage
-	s.publishing.Rejected = func(r *http.Request, topic string, err error) { s.recordRequest(r, api.PrincipalOf(r), topic, err) }
+	s.publishing.Rejected = batchRejections{s}
 	s.publishing.Memory = &s.loops.Memory
 	s.routes = s.routeTable()
 	if o.Auth != nil {

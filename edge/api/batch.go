@@ -153,7 +153,7 @@ func (a *Publishing) storeBatch(r *http.Request, b *batchRequest, items []json.R
 // reject records the first failure of a topic in a batch, which causes the later ones.
 func (a *Publishing) reject(r *http.Request, topic string, err error) {
 	if a.Rejected != nil {
-		a.Rejected(r, topic, err)
+		a.Rejected.Record(r, topic, err)
 	}
 }
 

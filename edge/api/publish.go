@@ -41,7 +41,9 @@ type Publishing struct {
 	// Memory is charged for decompressed bodies. It may be nil.
 	Memory memoryBudget
 	// Rejected records a failed event of a batch. It may be nil.
-	Rejected func(r *http.Request, topic string, err error)
+	Rejected interface {
+		Record(r *http.Request, topic string, err error)
+	}
 
 	inflated atomic.Int64 // bytes of decompressed bodies in use
 	ended    atomic.Uint64

@@ -75,7 +75,7 @@ func (c *UnsubscribeCommand) UnmarshalJSON(text []byte) error {
 // UnmarshalJSON accepts the names and values that a URL does. See [ReadOptions].
 func (c *HistoryCommand) UnmarshalJSON(text []byte) error {
 	o, _, err := readOptions.decode(text)
-	*c = HistoryCommand{Topic: o.Get("topic"), After: startOf(o), Before: o.Get("before"), Options: o}
+	*c = HistoryCommand{Topic: o.Get("topic"), After: startOf(o), Before: o.Get("before"), Options: &o}
 	c.Limit, _ = strconv.Atoi(o.Get("limit")) // the server validates Options
 	c.Epoch, _ = strconv.ParseUint(o.Get("epoch"), 10, 64)
 	if f := filterOf(o); f.Types != nil || f.Headers != nil {

@@ -102,7 +102,7 @@ type HistoryCommand struct {
 	Epoch   uint64 `json:"epoch,omitempty"`  // with Before: the epoch of that offset; 0: any
 	*Filter        // nil: all events
 
-	Options url.Values `json:"-"` // set by decoding: the command as the parameters of a URL, see [ReadOptions]
+	Options *url.Values `json:"-"` // as in [SubscribeCommand]; a pointer keeps the struct comparable
 }
 
 // PresenceCommand lists the members of a topic. The reply is {"presence":…}, a

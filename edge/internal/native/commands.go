@@ -94,7 +94,7 @@ func (p peer) unsubscribe(id *uint64, c *wire.UnsubscribeCommand) (err error) {
 
 func (p peer) history(command *wire.Command) error {
 	c := command.History
-	q, err := query.ParseCommand(c.Options, false)
+	q, err := query.ParseCommand(*c.Options, false)
 	if err != nil {
 		return err
 	}
