@@ -26,8 +26,14 @@ PREFIX   ?= /usr/local
 
 # Without libc, so that the program runs anywhere. The tests run what is shipped.
 export CGO_ENABLED ?= 0
-# As in a release, so that every build shares one cache.
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+# As in a release, which has no debug information, so that every build shares one cache.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+
+# The tools of go.mod. go tool would ignore GOFLAGS, and compile the standard library a second time.
+GOFUMPT     = $(GO) run mvdan.cc/gofumpt
+STATICCHECK = $(GO) run honnef.co/go/tools/cmd/staticcheck
+DEADCODE    = $(GO) run golang.org/x/tools/cmd/deadcode
+APIDIFF     = $(GO) run -exec 'env GOOS=linux GOARCH=amd64' golang.org/x/exp/cmd/apidiff
 
 RELEASES ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
@@ -38,7 +44,7 @@ TOOLS = chromium:chromium nginx:nginx haproxy:haproxy promtool:prometheus nft:nf
         gcc:build-essential git:git /usr/sbin/pgbouncer:pgbouncer
 
 # Runs go test and ends with a list of the skipped tests and their reasons.
-GOTEST = $(GO) tool gotestsum --format standard-quiet --format-hide-empty-pkg -- -vet=off -timeout 40m
+GOTEST = $(GO) run gotest.tools/gotestsum --format standard-quiet --format-hide-empty-pkg -- -vet=off -timeout 40m -exec 'env -u GOGC'
 PACKAGES = $$($(GO) list ./... | grep -v /integration$$)
 
 .PHONY: run example build install release check test test-processes test-packages race apidiff lint-js journeys vet deps bench growth scale compare fleet fuzz chaos teeth soak
@@ -79,10 +85,11 @@ release:
 
 # Most of these tests wait more than they compute, so more run at once than there are cores.
 check:
-	@test -z "$$($(GO) tool gofumpt -l .)" || { echo "gofumpt would change:"; $(GO) tool gofumpt -l .; exit 1; }
+	@test -z "$$($(GOFUMPT) -l .)" || { echo "gofumpt would change:"; $(GOFUMPT) -l .; exit 1; }
 	$(GO) test -short -p 4 ./...
 
-# What computes is nice to the real processes, which have to answer in time.
+# What computes is nice to the real processes, which have to answer in time. Compilers and linters trade memory for CPU.
+test: export GOGC = 400
 test: build
 	@$(MAKE) --no-print-directory -j test-processes test-packages vet apidiff
 	@$(MAKE) --no-print-directory race
@@ -104,7 +111,7 @@ race:
 apidiff:
 	@set -e; old=$$(mktemp); trap 'rm -f $$old' EXIT; for api in integration/testdata/releases/*/api.gz; do \
 		gzip -dc $$api >$$old; \
-		broken=$$(GOOS=linux GOARCH=amd64 $$($(GO) tool -n apidiff) -m -incompatible $$old $$($(GO) list -m)); \
+		broken=$$($(APIDIFF) -m -incompatible $$old $$($(GO) list -m)); \
 		test -z "$$broken" || { echo "incompatible with $$api:"; echo "$$broken"; exit 1; }; \
 	done
 
@@ -116,11 +123,11 @@ journeys:
 	PUSHD_JOURNEYS=all $(GO) test -count=1 -run 'Journey' -v ./integration
 
 vet:
-	@test -z "$$($(GO) tool gofumpt -l .)" || { echo "gofumpt would change:"; $(GO) tool gofumpt -l .; exit 1; }
+	@test -z "$$($(GOFUMPT) -l .)" || { echo "gofumpt would change:"; $(GOFUMPT) -l .; exit 1; }
 	$(GO) vet ./...
 	@test -z "$$($(GO) fix -diff ./...)" || { echo "go fix would change:"; $(GO) fix -diff ./...; exit 1; }
-	nice -n 5 $(GO) tool staticcheck ./...
-	@test -z "$$(nice -n 5 $(GO) tool deadcode -test ./...)" || { echo "dead code:"; $(GO) tool deadcode -test ./...; exit 1; }
+	nice -n 5 $(STATICCHECK) ./...
+	@test -z "$$(nice -n 5 $(DEADCODE) -test ./...)" || { echo "dead code:"; $(DEADCODE) -test ./...; exit 1; }
 	$(GO) mod tidy -diff
 	cd integration/peers && $(GO) vet ./...
 

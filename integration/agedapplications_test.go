@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/pushd/pushd/protocol/wire"
@@ -57,11 +58,11 @@ func (a *aged) overflowTombstones(p *process) {
 	}
 	a.Purged = eventsOf(topics[0], p.store(topics[0], "read").Cursor)
 	for chunk := range slices.Chunk(topics, 100) {
-		batch := ""
+		var batch strings.Builder
 		for _, topic := range chunk {
-			batch += fmt.Sprintf(`{"topic":%q,"id":"1","data":1}`+"\n", topic)
+			fmt.Fprintf(&batch, `{"topic":%q,"id":"1","data":1}`+"\n", topic)
 		}
-		p.change(http.MethodPost, "/v1/events", batch)
+		p.change(http.MethodPost, "/v1/events", batch.String())
 		var deletions sync.WaitGroup
 		for _, topic := range chunk {
 			deletions.Go(func() { p.remove("/v1/topics/" + topic) })

@@ -87,7 +87,7 @@ func newInstaller(t *testing.T) *installer {
 		}
 	}
 	// With -trimpath, builds in different directories share Go's build cache. -s and GOGC save CPU.
-	u.env = append(u.env, "GOFLAGS=-trimpath -ldflags=-s", "GOGC=400",
+	u.env = append(u.env, "GOFLAGS=-trimpath -gcflags=all=-dwarf=false -ldflags=-s", "GOGC=400",
 		"CGO_ENABLED=0", "GOWORK=off", "MAKEFLAGS=", "DESTDIR=", "GOPRIVATE=github.com/pushd",
 		"GIT_CONFIG_GLOBAL="+filepath.Join(root, "gitconfig"), "GIT_CONFIG_NOSYSTEM=1", "GIT_ALLOW_PROTOCOL=file",
 		"GIT_AUTHOR_DATE=2026-01-01T00:00:00Z", "GIT_COMMITTER_DATE=2026-01-01T00:00:00Z")
@@ -107,7 +107,7 @@ func (u *installer) isolateModules(t *testing.T) {
 	path := u.sh(t, u.clone, `printf '%s/bin:%s' "$(go env GOROOT)" "$PATH"`) // the toolchain that go.mod selects
 	u.env = append(u.env, "GOMODCACHE="+t.TempDir(), "GOPROXY="+proxies, "GOSUMDB=off", "PATH="+path)
 	// The build cache is keyed by module version, so pushd's own packages compile again: skip their optimization.
-	u.env = append(u.env, "GOFLAGS=-trimpath -modcacherw -ldflags=-s '-gcflags="+module+"...=-N -l -dwarf=false'")
+	u.env = append(u.env, "GOFLAGS=-trimpath -modcacherw -ldflags=-s -gcflags=all=-dwarf=false '-gcflags="+module+"...=-N -l -dwarf=false'")
 }
 
 func (u *installer) sh(t *testing.T, dir, script string, args ...string) string {

@@ -12,7 +12,7 @@ import (
 
 // subscribable lists the topics among a, b and c to which a principal may subscribe.
 func subscribable(p *Principal) (topics string) {
-	for _, topic := range strings.Split("abc", "") {
+	for topic := range strings.SplitSeq("abc", "") {
 		if p.may(Subscribe, topic) {
 			topics += topic
 		}

@@ -19,7 +19,7 @@ func TestASecretCannotBePrinted(t *testing.T) {
 	}{s, s, []any{s, &s}}
 	var out strings.Builder
 	for _, value := range []any{s, &s, holder, &holder, map[Secret]Secret{s: s}} {
-		for _, verb := range strings.Fields("%v %+v %#v %s %q %d %p %w") {
+		for verb := range strings.FieldsSeq("%v %+v %#v %s %q %d %p %w") {
 			fmt.Fprintf(&out, verb, value)
 		}
 		slog.New(slog.NewTextHandler(&out, nil)).Info("", "v", value)

@@ -91,7 +91,7 @@ func TestTheURLsOfFrameworksAndOfPsqlAreAccepted(t *testing.T) {
 }
 
 func TestAParameterThatCannotApplyIsNamed(t *testing.T) {
-	for _, parameter := range strings.Fields("sslmode=no-verify sslcrl=f requirepeer=u gssencmode=require sslidentity=f connect_timeout=x hostaddr=h ssl_min_protocol_version=2 target_session_attrs=x") {
+	for parameter := range strings.FieldsSeq("sslmode=no-verify sslcrl=f requirepeer=u gssencmode=require sslidentity=f connect_timeout=x hostaddr=h ssl_min_protocol_version=2 target_session_attrs=x") {
 		name, _, _ := strings.Cut(parameter, "=")
 		if _, err := parse("postgres://u:hunter2@h/d?" + parameter); err == nil || errors.Is(err, errDatabase) || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: got %v, want its name", parameter, err)
