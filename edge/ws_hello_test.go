@@ -31,8 +31,10 @@ func TestUnsubscribeEndsOneOfSeveralSubscriptionsToATopic(t *testing.T) {
 		c.push()
 	}
 	c.send(`{"id":4,"unsubscribe":{"sub":1}}`, `{"id":5,"unsubscribe":{"sub":2,"topics":["a"]}}`)
-	if c.push().Unsubscribed == nil || c.push().Unsubscribed == nil {
-		t.Fatal("got another reply, want unsubscribed")
+	for range 2 {
+		if c.push().Unsubscribed == nil {
+			t.Fatal("got another reply, want unsubscribed")
+		}
 	}
 	for _, wrong := range []string{`"sub":1`, `"sub":0`, `"sub":2,"topic":"a"`} {
 		c.send(`{"id":6,"unsubscribe":{` + wrong + `}}`)

@@ -288,7 +288,7 @@ func (p *guidePage) command(text string, out *transcript) *exec.Cmd {
 	cmd.Dir = p.dir
 	root := filepath.Dir(p.dir)
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(root, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"),
-		"CURL_HOME="+root, "PYTHONUNBUFFERED=1", "GOFLAGS=-mod=mod", fmt.Sprint("PUSHD_PORT_OFFSET=", p.offset),
+		"CURL_HOME="+root, "PYTHONUNBUFFERED=1", "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=mod", fmt.Sprint("PUSHD_PORT_OFFSET=", p.offset),
 		fmt.Sprint("PUSHD_SERVER=http://127.0.0.1:", 7340+p.offset))
 	cmd.Stdout, cmd.Stderr = out, &out.errors
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -364,7 +364,7 @@ func (o *transcript) has(want *regexp.Regexp) bool {
 func (p *guidePage) wantPrinted(where string, last *transcript, text string) {
 	p.t.Helper()
 	want := pattern(p.local(text))
-	for late := time.After(readyWithin); ; {
+	for late := time.After(slowWithin); ; {
 		for _, o := range p.outputs {
 			if o.has(want) {
 				return

@@ -166,7 +166,7 @@ func TestARecoveryThatIsOnlyPlannedChangesNothingOfDamage(t *testing.T) {
 	for range 10 { // a catalog entry occasionally shares the event's frame, which is another case
 		dir = damagedLog(t)
 		before = contents(t, dir)
-		if in, err = recovery.Inspect(dir); !in.Catalog.Damaged {
+		if in, err = recovery.Inspect(dir); err == nil && !in.Catalog.Damaged {
 			break
 		}
 	}
