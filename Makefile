@@ -45,7 +45,8 @@ TOOLS = chromium:chromium nginx:nginx haproxy:haproxy promtool:prometheus nft:nf
 
 # Runs go test and ends with a list of the skipped tests and their reasons.
 GOTEST = $(GO) run gotest.tools/gotestsum --format standard-quiet --format-hide-empty-pkg -- -vet=off -timeout 40m -exec 'env -u GOGC'
-PACKAGES = $$($(GO) list ./... | grep -v /integration$$)
+# The slowest come first, so that they do not finish alone.
+PACKAGES = ./edge ./cmd/pushd/node $$($(GO) list ./... | grep -v /integration$$)
 
 .PHONY: run example build install release check test test-processes test-packages race apidiff lint-js journeys vet deps bench growth scale compare fleet fuzz chaos teeth soak
 
@@ -98,7 +99,7 @@ test-processes:
 	$(GOTEST) ./integration
 
 test-packages:
-	PUSHD_SEEDS=40 nice -n 5 $(GOTEST) $(PACKAGES)
+	PUSHD_SEEDS=40 nice -n 5 $(GOTEST) -p 3 $(PACKAGES)
 
 # These check sizes and costs with much data, which is slow under the race detector. test-packages runs them.
 BULK_TESTS = TopicWithOneEventTakes|LastEventsAreExactForAny|EveryPageEqualsAPlainScan|AHostileAnswer|ProgressCostsLess|AnOutageCostsProbes|AnswersThatNobodyReads
