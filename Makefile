@@ -102,7 +102,7 @@ test-packages:
 	PUSHD_SEEDS=40 nice -n 5 $(GOTEST) -p 3 $(PACKAGES)
 
 # These check sizes and costs with much data, which is slow under the race detector. test-packages runs them.
-BULK_TESTS = TopicWithOneEventTakes|LastEventsAreExactForAny|EveryPageEqualsAPlainScan|AHostileAnswer|ProgressCostsLess|AnOutageCostsProbes|AnswersThatNobodyReads
+BULK_TESTS = TopicWithOneEventTakes|LastEventsAreExactForAny|EveryPageEqualsAPlainScan|AHostileAnswer|ProgressCostsLess|AnOutageCostsProbes|AnswersThatNobodyReads|EverySettingWithASecret|UnderAMemoryCap
 
 race:
 	@if command -v "$$($(GO) env CC | cut -d' ' -f1)" >/dev/null; then CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 PUSHD_ROUNDS=1 $(GOTEST) -race -short -p 3 -skip '$(BULK_TESTS)' $(PACKAGES); \

@@ -196,6 +196,7 @@ func (s *subscriber) drain(q request) {
 func (s *subscriber) outrun(q request, busy string) {
 	if q.node == s.edge {
 		time.Sleep(time.Second + tick) // until a feed without a source stops serving polls
+		synctest.Wait()
 	}
 	serial, pages := s.truth.serial, s.pages()
 	for n := 0; s.changed || s.lacksRetained(serial); n++ {

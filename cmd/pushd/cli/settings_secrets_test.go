@@ -116,8 +116,8 @@ func loadedConfig(flags []string) (cfg *config, err error) {
 }
 
 func TestTheDebugCommandLineShowsNoSecretSetting(t *testing.T) {
-	server := startNode(t)
-	defer func(args []string) { os.Args = args }(os.Args)
+	args := os.Args
+	t.Cleanup(func() { os.Args = args }) // after the node has stopped
 	os.Args = []string{"pushctl", "agent"}
 	for name, forms := range secretForms {
 		for _, form := range forms {
@@ -125,7 +125,7 @@ func TestTheDebugCommandLineShowsNoSecretSetting(t *testing.T) {
 			os.Args = append(os.Args, "--"+name, value, "--"+name+"="+value)
 		}
 	}
-	response, err := http.Get(server + "/debug/pprof/cmdline")
+	response, err := http.Get(startNode(t) + "/debug/pprof/cmdline")
 	if err != nil {
 		t.Fatal(err)
 	}
