@@ -15,7 +15,7 @@ import (
 type preparation struct {
 	done    chan struct{} // closed when the work is done, or has taken too long
 	certain bool          // this node is current
-	arrived time.Time     // when the work began
+	arrived time.Time     // just after the work began: a confirmation of the same instant may be older
 	late    *lateStart    // nil unless the reader may not read history
 	starts  map[*partitionCursor]replica.StartPoint
 
@@ -85,7 +85,7 @@ func (r *readState) prepare() {
 		return
 	}
 	s := r.Subscription // which may have another state at the end
-	preparation := &preparation{done: make(chan struct{}), arrived: time.Now(), starts: map[*partitionCursor]replica.StartPoint{}}
+	preparation := &preparation{done: make(chan struct{}), arrived: time.Now().Add(1), starts: map[*partitionCursor]replica.StartPoint{}}
 	ctx := s.hub.node.Running
 	if r.options.has(onlyNew) {
 		preparation.late = &lateStart{}
