@@ -35,11 +35,12 @@ export class Tab {
     if (persisted) this.cached = type === "pagehide";
     // A device that wakes up or changes its network does not tell its connections.
     // Offline, the client reconnects instead of waiting: a node on this machine is still reachable.
-    const offline = type === "offline";
+    const offline = type === "offline", online = type === "online";
+    if (online) this.client.level = 0; // a WebSocket that failed just before the network returned is not blocked
     for (const socket of this.client.sockets) if (offline) socket.end(socket.unreachable());
     for (const sub of this.client.subscriptions) {
       sub.lost ||= offline;
-      if (persisted || offline || type === "online" && !sub.socket) sub.restart();
+      if (persisted || offline || online && (sub.lost || !sub.socket)) sub.restart();
     }
     for (const socket of this.client.sockets) socket.ping();
     this.review();
