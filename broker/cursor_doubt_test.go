@@ -89,16 +89,18 @@ func resumeAfterUnloggedRemoval(t *testing.T, cause string) {
 }
 
 func TestUnloggedRemovalsAreStoredOnlyAfterTheUpgrade(t *testing.T) {
-	f := newFixture(t, 1)
-	f.publishEach([]string{"a"}, "1", "2")
-	p := f.ensureReplica(0)
-	p.Follow([]string{"a"}, []uint64{1}, nil)
-	for _, upgraded := range []bool{false, true} {
-		f.options.Applications = func() bool { return upgraded }
-		if snapOf(t, p); HasApplicationFormat(f.Broker) != upgraded {
-			t.Errorf("got state version 4: %v, want %v", !upgraded, upgraded)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		f.publishEach([]string{"a"}, "1", "2")
+		p := f.ensureReplica(0)
+		p.Follow([]string{"a"}, []uint64{1}, nil)
+		for _, upgraded := range []bool{false, true} {
+			f.options.Applications = func() bool { return upgraded }
+			if snapOf(t, p); HasApplicationFormat(f.Broker) != upgraded {
+				t.Errorf("got state version 4: %v, want %v", !upgraded, upgraded)
+			}
 		}
-	}
+	})
 }
 
 func TestAnEditedDeferralDoesNotStall(t *testing.T) {

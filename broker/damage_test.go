@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
@@ -65,23 +66,25 @@ func TestWithoutAnotherReplicaADamagedEventIsRefused(t *testing.T) {
 }
 
 func TestAReaderOfADamagedEventIsToldWhatToDo(t *testing.T) {
-	f := newFixture(t, 1)
-	for range 3 {
-		f.publish("a", "payload")
-	}
-	p := f.logs[0].partition
-	if _, err := p.Snapshot(); err != nil { // writes what is in memory
-		t.Fatal(err)
-	}
-	p.Probe().EvictTail()
-	if _, err := segmentsOf(p)[0].File.WriteAt([]byte{0xff}, segmentsOf(p)[0].Span(1).From+segment.RecordHead+3); err != nil {
-		t.Fatal(err)
-	}
-	_, err := f.subscribe("earliest", "a").Pull(10)
-	e, ok := errors.AsType[*protocol.Error](err)
-	if !ok || e.Code != protocol.Internal || strings.Contains(e.Detail, p.SegmentPath("")) || !strings.Contains(e.Detail, "another node") {
-		t.Errorf("got %v, want a refusal that says to read at another node, and no path", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		for range 3 {
+			f.publish("a", "payload")
+		}
+		p := f.logs[0].partition
+		if _, err := p.Snapshot(); err != nil { // writes what is in memory
+			t.Fatal(err)
+		}
+		p.Probe().EvictTail()
+		if _, err := segmentsOf(p)[0].File.WriteAt([]byte{0xff}, segmentsOf(p)[0].Span(1).From+segment.RecordHead+3); err != nil {
+			t.Fatal(err)
+		}
+		_, err := f.subscribe("earliest", "a").Pull(10)
+		e, ok := errors.AsType[*protocol.Error](err)
+		if !ok || e.Code != protocol.Internal || strings.Contains(e.Detail, p.SegmentPath("")) || !strings.Contains(e.Detail, "another node") {
+			t.Errorf("got %v, want a refusal that says to read at another node, and no path", err)
+		}
+	})
 }
 
 func TestScrubbingFindsDamageThatNobodyReads(t *testing.T) {
@@ -109,59 +112,63 @@ func TestScrubbingFindsDamageThatNobodyReads(t *testing.T) {
 }
 
 func TestADamagedIndexGivesNoEventsOfAnotherTopic(t *testing.T) {
-	f := newFixture(t, 1)
-	p := f.logs[0].partition
-	f.publish("a", "1")
-	f.publish("secret", "2")
-	f.cutSegment()
-	f.publish("a", "3")
-	if err := p.Probe().Tidy(); err != nil {
-		t.Fatal(err)
-	}
-	s := segmentsOf(p)[0]
-	n := s.Len()
-	file, err := os.OpenFile(segment.IndexPath(s.Path), os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	owners := int64(56 + 12*n) // after the head, the times and the offsets
-	var b [4]byte
-	if _, err := file.ReadAt(b[:], owners); err != nil { // a's owner
-		t.Fatal(err)
-	}
-	if _, err := file.WriteAt(b[:], owners+4); err != nil {
-		t.Fatal(err)
-	}
-	_ = file.Close()
-	r, err := f.subscribe("earliest", "a", "b.*").Pull(10)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, it := range r.Items {
-		if it.Event != nil && it.Event.Topic == "secret" {
-			t.Errorf("a reader of a and b.* was given an event of %s", it.Event.Topic)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		p := f.logs[0].partition
+		f.publish("a", "1")
+		f.publish("secret", "2")
+		f.cutSegment()
+		f.publish("a", "3")
+		if err := p.Probe().Tidy(); err != nil {
+			t.Fatal(err)
 		}
-	}
+		s := segmentsOf(p)[0]
+		n := s.Len()
+		file, err := os.OpenFile(segment.IndexPath(s.Path), os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		owners := int64(56 + 12*n) // after the head, the times and the offsets
+		var b [4]byte
+		if _, err := file.ReadAt(b[:], owners); err != nil { // a's owner
+			t.Fatal(err)
+		}
+		if _, err := file.WriteAt(b[:], owners+4); err != nil {
+			t.Fatal(err)
+		}
+		_ = file.Close()
+		r, err := f.subscribe("earliest", "a", "b.*").Pull(10)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, it := range r.Items {
+			if it.Event != nil && it.Event.Topic == "secret" {
+				t.Errorf("a reader of a and b.* was given an event of %s", it.Event.Topic)
+			}
+		}
+	})
 }
 
 func TestASegmentThatIsTooShortIsDamaged(t *testing.T) {
-	f := newFixture(t, 1)
-	p := f.logs[0].partition
-	for i := range 20 {
-		f.publish("a", fmt.Sprint(i))
-	}
-	f.cutSegment()
-	f.publish("a", "last")
-	if err := p.Probe().Tidy(); err != nil {
-		t.Fatal(err)
-	}
-	state := snapOf(t, p)
-	if err := os.Truncate(segmentsOf(p)[0].Path, 100); err != nil {
-		t.Fatal(err)
-	}
-	if err := p.Restore(state, ""); !errors.Is(err, ErrDamaged) {
-		t.Errorf("a segment cut to 100 bytes: got %v, want %v", err, ErrDamaged)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		p := f.logs[0].partition
+		for i := range 20 {
+			f.publish("a", fmt.Sprint(i))
+		}
+		f.cutSegment()
+		f.publish("a", "last")
+		if err := p.Probe().Tidy(); err != nil {
+			t.Fatal(err)
+		}
+		state := snapOf(t, p)
+		if err := os.Truncate(segmentsOf(p)[0].Path, 100); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.Restore(state, ""); !errors.Is(err, ErrDamaged) {
+			t.Errorf("a segment cut to 100 bytes: got %v, want %v", err, ErrDamaged)
+		}
+	})
 }
 
 func TestARecordThatTheDiskCanNotReadIsRepaired(t *testing.T) {
@@ -182,29 +189,31 @@ func TestARecordThatTheDiskCanNotReadIsRepaired(t *testing.T) {
 }
 
 func TestADamagedRecordDoesNotKeepOtherSegmentsFromCompaction(t *testing.T) {
-	f := newFixture(t, 1)
-	p := f.logs[0].partition
-	for seg := range 2 {
-		f.publish(fmt.Sprint("keep", seg), "kept")
-		for range 50 {
-			f.publish("x", "............................................................................")
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		p := f.logs[0].partition
+		for seg := range 2 {
+			f.publish(fmt.Sprint("keep", seg), "kept")
+			for range 50 {
+				f.publish("x", "............................................................................")
+			}
+			f.cutSegment()
 		}
-		f.cutSegment()
-	}
-	if err := p.Probe().Tidy(); err != nil {
-		t.Fatal(err)
-	}
-	w := segmentsOf(p)[0].Span(0)
-	flip(t, w.Segment.Path, (w.From+20)*8)
-	if err := f.DeleteTopic(context.Background(), "x"); err != nil {
-		t.Fatal(err)
-	}
-	if err := p.Probe().Tidy(); err != nil {
-		t.Fatal(err)
-	}
-	if p.Probe().Contents().Replaced == 0 {
-		t.Errorf("the second segment, which is whole, was not compacted either")
-	}
+		if err := p.Probe().Tidy(); err != nil {
+			t.Fatal(err)
+		}
+		w := segmentsOf(p)[0].Span(0)
+		flip(t, w.Segment.Path, (w.From+20)*8)
+		if err := f.DeleteTopic(context.Background(), "x"); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.Probe().Tidy(); err != nil {
+			t.Fatal(err)
+		}
+		if p.Probe().Contents().Replaced == 0 {
+			t.Errorf("the second segment, which is whole, was not compacted either")
+		}
+	})
 }
 
 func TestAReplicaWhoseSegmentDiffersIsReported(t *testing.T) {

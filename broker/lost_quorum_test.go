@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
@@ -125,20 +126,22 @@ func TestAWebhookPassesALostQuorumAtOnce(t *testing.T) {
 }
 
 func TestAReplicaFilledAfterALostQuorumIsTheSame(t *testing.T) {
-	f := newSurvivor(t)
-	f.publish("a", "4")
-	state, received := sentBy(t, f.logs[0].partition)
-	other := newFixture(t, 1)
-	if err := other.logs[0].partition.Restore(state, received); err != nil {
-		t.Fatal(err)
-	}
-	other.logs[0].entries = f.logs[0].entries[:len(f.logs[0].entries):len(f.logs[0].entries)]
-	for _, g := range []*fixture{f.fixture, other} {
-		if p := g.publish("a", "5"); p.Offset != 5 {
-			t.Errorf("got offset %d, want 5", p.Offset)
+	synctest.Test(t, func(t *testing.T) {
+		f := newSurvivor(t)
+		f.publish("a", "4")
+		state, received := sentBy(t, f.logs[0].partition)
+		other := newFixture(t, 1)
+		if err := other.logs[0].partition.Restore(state, received); err != nil {
+			t.Fatal(err)
 		}
-		g.want(g.subscribe(f.all, "a"), "gap a 0-0 epoch_changed", "4", "5")
-		g.want(g.subscribe(f.beyond, "a"), "gap a 0-0 epoch_changed", "4", "5")
-		g.want(g.subscribe("earliest", "a"), "1", "2", "3", "4", "5")
-	}
+		other.logs[0].entries = f.logs[0].entries[:len(f.logs[0].entries):len(f.logs[0].entries)]
+		for _, g := range []*fixture{f.fixture, other} {
+			if p := g.publish("a", "5"); p.Offset != 5 {
+				t.Errorf("got offset %d, want 5", p.Offset)
+			}
+			g.want(g.subscribe(f.all, "a"), "gap a 0-0 epoch_changed", "4", "5")
+			g.want(g.subscribe(f.beyond, "a"), "gap a 0-0 epoch_changed", "4", "5")
+			g.want(g.subscribe("earliest", "a"), "1", "2", "3", "4", "5")
+		}
+	})
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pushd/pushd/broker/command"
@@ -15,39 +16,41 @@ func (f *fixture) send(topic, id string, epoch, seq uint64) (protocol.Published,
 }
 
 func TestAProducersEventsAreStoredOnceAndInOrder(t *testing.T) {
-	f := newFixture(t, 1)
-	steps := []struct {
-		epoch, seq uint64
-		code       protocol.Code
-		offset     uint64
-		duplicate  bool
-	}{
-		{0, 1, protocol.SequenceMismatch, 0, false}, // begins at 0
-		{0, 0, "", 1, false},
-		{0, 0, "", 1, true},
-		{0, 1, "", 2, false},
-		{0, 3, protocol.SequenceMismatch, 0, false}, // 2 is missing
-		{0, 0, "", 1, true},
-		{1, 5, protocol.SequenceMismatch, 0, false}, // a new epoch begins at 0
-		{1, 0, "", 3, false},
-		{0, 2, protocol.ProducerFenced, 0, false}, // replaced
-		{1, 1, "", 4, false},
-	}
-	for i, step := range steps {
-		if i == 6 { // all of it is in the snapshot
-			p := f.logs[0].partition
-			if err := p.Restore(snapOf(t, p), ""); err != nil {
-				t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		steps := []struct {
+			epoch, seq uint64
+			code       protocol.Code
+			offset     uint64
+			duplicate  bool
+		}{
+			{0, 1, protocol.SequenceMismatch, 0, false}, // begins at 0
+			{0, 0, "", 1, false},
+			{0, 0, "", 1, true},
+			{0, 1, "", 2, false},
+			{0, 3, protocol.SequenceMismatch, 0, false}, // 2 is missing
+			{0, 0, "", 1, true},
+			{1, 5, protocol.SequenceMismatch, 0, false}, // a new epoch begins at 0
+			{1, 0, "", 3, false},
+			{0, 2, protocol.ProducerFenced, 0, false}, // replaced
+			{1, 1, "", 4, false},
+		}
+		for i, step := range steps {
+			if i == 6 { // all of it is in the snapshot
+				p := f.logs[0].partition
+				if err := p.Restore(snapOf(t, p), ""); err != nil {
+					t.Fatal(err)
+				}
+			}
+			got, err := f.send("a", "p", step.epoch, step.seq)
+			if protocol.CodeOf(err) != step.code || got.Offset != step.offset || got.Duplicate != step.duplicate {
+				t.Errorf("epoch %d, sequence %d: got offset %d, duplicate %v, %v; want %+v", step.epoch, step.seq, got.Offset, got.Duplicate, err, step)
 			}
 		}
-		got, err := f.send("a", "p", step.epoch, step.seq)
-		if protocol.CodeOf(err) != step.code || got.Offset != step.offset || got.Duplicate != step.duplicate {
-			t.Errorf("epoch %d, sequence %d: got offset %d, duplicate %v, %v; want %+v", step.epoch, step.seq, got.Offset, got.Duplicate, err, step)
+		if _, err := f.send("b", "p", 0, 0); err != nil {
+			t.Errorf("another topic's numbers are its own: %v", err)
 		}
-	}
-	if _, err := f.send("b", "p", 0, 0); err != nil {
-		t.Errorf("another topic's numbers are its own: %v", err)
-	}
+	})
 }
 
 func TestANewProducerThatSendsAgainFencesTheOldOne(t *testing.T) {

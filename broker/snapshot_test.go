@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
@@ -14,72 +15,78 @@ import (
 
 // TestASnapshotHasTheTopicsAsTheyWere changes topics between the moment of a snapshot and its writing.
 func TestASnapshotHasTheTopicsAsTheyWere(t *testing.T) {
-	f := newFixture(t, 1)
-	f.publish("a", "1")
-	f.publish("b", "1")
-	if err := f.DeleteTopic(t.Context(), "b"); err != nil {
-		t.Fatal(err)
-	}
-	p := f.logs[0].partition
-	s, err := p.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	f.publish("a", "2")
-	f.publish("b", "2")
-	f.publish("c", "1")
-	var state bytes.Buffer
-	if err := s.Persist(&state); err != nil {
-		t.Fatal(err)
-	}
-	if err := p.Restore(&state, ""); err != nil {
-		t.Fatal(err)
-	}
-	if a, b := topicOf(p, "a"), topicOf(p, "b"); a.Last != 1 || b.Exists() || topicOf(p, "c") != nil {
-		t.Errorf("got a up to %d, b exists: %v, c: %v; want a up to 1, b deleted, no c", a.Last, b.Exists(), topicOf(p, "c"))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		f.publish("a", "1")
+		f.publish("b", "1")
+		if err := f.DeleteTopic(t.Context(), "b"); err != nil {
+			t.Fatal(err)
+		}
+		p := f.logs[0].partition
+		s, err := p.Snapshot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.publish("a", "2")
+		f.publish("b", "2")
+		f.publish("c", "1")
+		var state bytes.Buffer
+		if err := s.Persist(&state); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.Restore(&state, ""); err != nil {
+			t.Fatal(err)
+		}
+		if a, b := topicOf(p, "a"), topicOf(p, "b"); a.Last != 1 || b.Exists() || topicOf(p, "c") != nil {
+			t.Errorf("got a up to %d, b exists: %v, c: %v; want a up to 1, b deleted, no c", a.Last, b.Exists(), topicOf(p, "c"))
+		}
+	})
 }
 
 func TestATopicThatEndsOverAndOverComesBackFromASnapshot(t *testing.T) {
-	f := newFixture(t, 1)
-	p := f.logs[0].partition
-	for range topics.MaxOldEpochs + 5 {
-		f.publish("a", "1")
-		if err := f.DeleteTopic(t.Context(), "a"); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		p := f.logs[0].partition
+		for range topics.MaxOldEpochs + 5 {
+			f.publish("a", "1")
+			if err := f.DeleteTopic(t.Context(), "a"); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	for range 3 { // forgotten while it has events: that epoch is remembered, too
-		f.publish("a", "1")
-		f.forget("a")
-	}
-	if err := p.Restore(snapOf(t, p), ""); err != nil {
-		t.Errorf("the snapshot can't be read: %v", err)
-	}
+		for range 3 { // forgotten while it has events: that epoch is remembered, too
+			f.publish("a", "1")
+			f.forget("a")
+		}
+		if err := p.Restore(snapOf(t, p), ""); err != nil {
+			t.Errorf("the snapshot can't be read: %v", err)
+		}
+	})
 }
 
 func TestARestartWithIndexFilesGivesTheSame(t *testing.T) {
-	f := newFixture(t, 1)
-	for range 3 {
-		f.fill(40)
-		f.cutSegment()
-	}
-	p := f.logs[0].partition
-	if err := p.Probe().Tidy(); err != nil {
-		t.Fatal(err)
-	}
-	want := f.take(120, "earliest", "**")
-	if err := p.Restore(snapOf(t, p), ""); err != nil {
-		t.Fatal(err)
-	}
-	for i, s := range segmentsOf(p) {
-		if !s.Sealed() || s.Live != 40 {
-			t.Errorf("segment %d: sealed %v, %d live, want true and 40", i, s.Sealed(), s.Live)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		for range 3 {
+			f.fill(40)
+			f.cutSegment()
 		}
-	}
-	if got := f.take(120, "earliest", "**"); !slices.Equal(got, want) {
-		t.Errorf("got %d events, want the %d from before", len(got), len(want))
-	}
+		p := f.logs[0].partition
+		if err := p.Probe().Tidy(); err != nil {
+			t.Fatal(err)
+		}
+		want := f.take(120, "earliest", "**")
+		if err := p.Restore(snapOf(t, p), ""); err != nil {
+			t.Fatal(err)
+		}
+		for i, s := range segmentsOf(p) {
+			if !s.Sealed() || s.Live != 40 {
+				t.Errorf("segment %d: sealed %v, %d live, want true and 40", i, s.Sealed(), s.Live)
+			}
+		}
+		if got := f.take(120, "earliest", "**"); !slices.Equal(got, want) {
+			t.Errorf("got %d events, want the %d from before", len(got), len(want))
+		}
+	})
 }
 
 func TestASnapshotWithoutASegmentComesToAReplicaThatHasAPartOfIt(t *testing.T) {
@@ -109,23 +116,25 @@ func TestASnapshotWithoutASegmentComesToAReplicaThatHasAPartOfIt(t *testing.T) {
 }
 
 func TestARestoredReplicaGoesOnByteForByte(t *testing.T) {
-	f := newFixture(t, 1, protocol.Policy{Pattern: "a", MaxEvents: 5})
-	for i := range 20 {
-		_, _ = f.try(protocol.Publish{Event: protocol.Event{Topic: "a", ID: fmt.Sprint(i), Data: fmt.Append(nil, i)}})
-		f.publish("b", "x")
-	}
-	log := f.logs[0]
-	state, received := sentBy(t, log.partition)
-	other := newFixture(t, 1, protocol.Policy{Pattern: "a", MaxEvents: 5})
-	if err := other.logs[0].partition.Restore(state, received); err != nil {
-		t.Fatal(err)
-	}
-	other.logs[0].entries = slices.Clone(log.entries)
-	for _, g := range []*fixture{f, other} {
-		if p, err := g.try(protocol.Publish{Event: protocol.Event{Topic: "a", ID: "3"}}); err != nil || !p.Duplicate || p.Offset != 4 {
-			t.Errorf("id 3 again: got %+v, %v, want the duplicate of offset 4", p, err)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1, protocol.Policy{Pattern: "a", MaxEvents: 5})
+		for i := range 20 {
+			_, _ = f.try(protocol.Publish{Event: protocol.Event{Topic: "a", ID: fmt.Sprint(i), Data: fmt.Append(nil, i)}})
+			f.publish("b", "x")
 		}
-		g.publish("a", "last")
-		g.want(g.subscribe("earliest", "a"), "16", "17", "18", "19", "last")
-	}
+		log := f.logs[0]
+		state, received := sentBy(t, log.partition)
+		other := newFixture(t, 1, protocol.Policy{Pattern: "a", MaxEvents: 5})
+		if err := other.logs[0].partition.Restore(state, received); err != nil {
+			t.Fatal(err)
+		}
+		other.logs[0].entries = slices.Clone(log.entries)
+		for _, g := range []*fixture{f, other} {
+			if p, err := g.try(protocol.Publish{Event: protocol.Event{Topic: "a", ID: "3"}}); err != nil || !p.Duplicate || p.Offset != 4 {
+				t.Errorf("id 3 again: got %+v, %v, want the duplicate of offset 4", p, err)
+			}
+			g.publish("a", "last")
+			g.want(g.subscribe("earliest", "a"), "16", "17", "18", "19", "last")
+		}
+	})
 }
