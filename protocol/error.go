@@ -24,6 +24,7 @@ const (
 	BadHeader          Code = "bad_header"           // 400
 	BadMember          Code = "bad_member"           // 400: not a possible id of a member
 	BadInfo            Code = "bad_info"             // 400: the info of a member is too long, or no JSON
+	BadReceipt         Code = "bad_receipt"          // 400: not a receipt of this consumer
 	BadSubprotocol     Code = "bad_subprotocol"      // 400: no offered WebSocket subprotocol is known
 	BadHandshake       Code = "bad_handshake"        // 400: not a WebSocket handshake
 	TokenInURL         Code = "token_in_url"         // 400: tokens must not stand in URLs, which are logged
@@ -38,6 +39,7 @@ const (
 	NoSuchPolicy       Code = "no_such_policy"       // 404
 	NoSuchNode         Code = "no_such_node"         // 404
 	NoSuchWebhook      Code = "no_such_webhook"      // 404
+	NoSuchConsumer     Code = "no_such_consumer"     // 404
 	NoSuchRevocation   Code = "no_such_revocation"   // 404
 	NoSuchConnection   Code = "no_such_connection"   // 404: it has ended, or its node has
 	Disconnected       Code = "disconnected"         // 403: an operator has ended the connection
@@ -47,6 +49,7 @@ const (
 	Conflict           Code = "conflict"             // 409
 	UpgradePending     Code = "upgrade_pending"      // 409: the feature needs every node to be upgraded first
 	TopicEnded         Code = "topic_ended"          // 409: the topic has ended and accepts no more events
+	LeaseLost          Code = "lease_lost"           // 409: the receipt's lease is over
 	ProducerFenced     Code = "producer_fenced"      // 403: the producer has begun a newer epoch, in another process
 	SequenceMismatch   Code = "sequence_mismatch"    // 409: not the producer's next sequence number
 	EventsGone         Code = "events_gone"          // 410: events are gone, and the reader asked for an error then
@@ -77,7 +80,7 @@ func (c Code) Status() int {
 		return http.StatusUnauthorized
 	case Forbidden, OriginNotAllowed, PresenceOff, ProducerFenced, Disconnected:
 		return http.StatusForbidden
-	case NoSuchRoute, NoSuchTopic, NoSuchPolicy, NoSuchNode, NoSuchWebhook, NoSuchConnection, NoSuchRevocation:
+	case NoSuchRoute, NoSuchTopic, NoSuchPolicy, NoSuchNode, NoSuchWebhook, NoSuchConsumer, NoSuchConnection, NoSuchRevocation:
 		return http.StatusNotFound
 	case MethodNotAllowed:
 		return http.StatusMethodNotAllowed
@@ -85,7 +88,7 @@ func (c Code) Status() int {
 		return http.StatusNotAcceptable
 	case RequestTimeout:
 		return http.StatusRequestTimeout
-	case Conflict, SequenceMismatch, UpgradePending, TopicEnded:
+	case Conflict, SequenceMismatch, UpgradePending, TopicEnded, LeaseLost:
 		return http.StatusConflict
 	case EventsGone:
 		return http.StatusGone

@@ -10,6 +10,7 @@ const (
 	OperationConnect   Operation = "connect"   // open a connection, get a ticket, sign in or refresh a token
 	OperationSubscribe Operation = "subscribe" // read events or members, by any transport
 	OperationPublish   Operation = "publish"   // publish an event or end a topic
+	OperationPull      Operation = "pull"      // pull or settle the events of a consumer
 )
 
 // Rejection is a request that a node refused, or several equal ones. It never contains a

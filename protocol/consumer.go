@@ -1,0 +1,100 @@
+package protocol
+
+import (
+	"strings"
+	"time"
+)
+
+// System topics of consumers.
+const (
+	ConsumersTopic     = "$consumers"      // admin on it manages consumers; pull on $consumers.NAME pulls and settles
+	ConsumerDeadPrefix = "$consumer.dead." // followed by the name, the topic of a consumer's dead letters
+)
+
+// Limits and defaults of consumers.
+const (
+	MaxConsumerNameBytes = 64
+	MaxPullEvents        = 100 // events in one pull, and receipts in one ack, nack or extend
+	DefaultLease         = 30 * time.Second
+	MinLease             = time.Second
+	MaxLease             = 12 * time.Hour
+)
+
+// ConsumerActive is the state of a [Consumer].
+const ConsumerActive = "active"
+
+// CheckConsumerName returns an *[Error] with [BadRequest] unless name has 1 to 64 of A–Z a–z 0–9 _ -.
+func CheckConsumerName(name string) error {
+	const allowed = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
+	if name == "" || len(name) > MaxConsumerNameBytes || strings.Trim(name, allowed) != "" {
+		return BadRequest.Errorf("consumer name %s: must be 1 to %d of A-Z a-z 0-9 _ -", Quote(name), MaxConsumerNameBytes)
+	}
+	return nil
+}
+
+// ConsumerSpec configures a consumer: the body of PUT /v1/consumers/{name}. Topics, Types and Ordering cannot change.
+type ConsumerSpec struct {
+	Topics      []string `json:"topics"`                 // topics and patterns
+	Types       []string `json:"types,omitempty"`        // event types and patterns, see [NewTypeFilter]; empty means all
+	After       string   `json:"after,omitempty"`        // start position, used only at creation; "" means latest
+	Ordering    string   `json:"ordering,omitempty"`     // parallel (default), or ordered within each topic
+	Lease       string   `json:"lease,omitempty"`        // a duration from 1s to 12h; "" means 30s
+	MaxAttempts int      `json:"max_attempts,omitempty"` // after which an event is dead-lettered; 0 means 24
+}
+
+// Consumer is a consumer with its state. Its workers share the events of its topics.
+type Consumer struct {
+	Name        string     `json:"name"`
+	Topics      []string   `json:"topics"`
+	Types       []string   `json:"types"`
+	Ordering    string     `json:"ordering"`
+	Lease       string     `json:"lease"`    // as in [ConsumerSpec]
+	LeaseMS     int64      `json:"lease_ms"` // the same in milliseconds
+	MaxAttempts int        `json:"max_attempts"`
+	State       string     `json:"state"`
+	StateReason string     `json:"state_reason"` // why events wait, or that retention will soon remove some; "" if all is well
+	Created     time.Time  `json:"created"`
+	Lag         WebhookLag `json:"lag"`    // unfinished events, including leased ones
+	Leased      int        `json:"leased"` // events that workers hold now
+}
+
+// ConsumerList is the response to GET /v1/consumers, ordered by name.
+type ConsumerList struct {
+	Consumers []Consumer `json:"consumers"`
+	Next      string     `json:"next,omitempty"`
+}
+
+// PullRequest is the body of POST /v1/consumers/{name}/pull.
+type PullRequest struct {
+	Limit int    `json:"limit,omitempty"` // 1 to 100; 0 means 1
+	Wait  string `json:"wait,omitempty"`  // how long to wait for the first event, at most 55s; "" means no wait
+	Lease string `json:"lease,omitempty"` // "" means the consumer's
+}
+
+// SettleRequest is the body of POST /v1/consumers/{name}/ack, …/nack and …/extend.
+type SettleRequest struct {
+	Receipts []string `json:"receipts"`        // 1 to 100
+	Lease    string   `json:"lease,omitempty"` // only for extend: the time from now; "" means the consumer's
+	Delay    string   `json:"delay,omitempty"` // only for nack: the time until the next attempt; "" means exponential backoff
+	Dead     bool     `json:"dead,omitempty"`  // only for nack: dead-letter the events now
+}
+
+// Redelivery is the body of POST …/dead-letters/redeliver, for webhooks and consumers.
+type Redelivery struct {
+	After string `json:"after,omitempty"` // a start position among the dead letters; "" means all that have not been delivered since
+}
+
+// ConsumerBackup is a consumer as a snapshot stores it, and the body of POST /v1/cluster/consumers.
+type ConsumerBackup struct {
+	Name    string       `json:"name"`
+	Created time.Time    `json:"created"`
+	Spec    ConsumerSpec `json:"spec"`
+	// ResumeAt is the time of the oldest event that may be unfinished. Zero means that there is none.
+	ResumeAt time.Time `json:"resume_at,omitzero"`
+}
+
+// ConsumerBackupList is the response to GET /v1/cluster/consumers.
+type ConsumerBackupList struct {
+	Consumers []ConsumerBackup `json:"consumers"`
+	Next      string           `json:"next,omitempty"`
+}
