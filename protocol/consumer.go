@@ -73,10 +73,11 @@ type PullRequest struct {
 
 // SettleRequest is the body of POST /v1/consumers/{name}/ack, …/nack and …/extend.
 type SettleRequest struct {
-	Receipts []string `json:"receipts"`        // 1 to 100
-	Lease    string   `json:"lease,omitempty"` // only for extend: the time from now; "" means the consumer's
-	Delay    string   `json:"delay,omitempty"` // only for nack: the time until the next attempt; "" means exponential backoff
-	Dead     bool     `json:"dead,omitempty"`  // only for nack: dead-letter the events now
+	Receipts []string `json:"receipts"`          // 1 to 100
+	Lease    string   `json:"lease,omitempty"`   // only for extend: the time from now; "" means the consumer's
+	Delay    string   `json:"delay,omitempty"`   // only for nack: the time until the next attempt; "" means exponential backoff
+	Dead     bool     `json:"dead,omitempty"`    // only for nack: dead-letter the events now
+	Release  bool     `json:"release,omitempty"` // only for nack: the events were not handled, so free them now and count no attempt
 }
 
 // Redelivery is the body of POST …/dead-letters/redeliver, for webhooks and consumers.
