@@ -24,12 +24,13 @@ const (
 	Admin                        // operate the cluster; for system topics
 	End                          // end a topic
 	Own                          // manage one's own webhooks; for $webhooks
+	Pull                         // pull and settle the events of a consumer; for $consumers.NAME
 )
 
 // rightNames are the names of rights in the claim cap.
 var rightNames = map[string]rights{
-	"sub": Subscribe, "pub": Publish, "hist": History, "pres": Presence, "admin": Admin, "end": End, "own": Own,
-	"*": Subscribe | Publish | History | Presence | Admin | End | Own,
+	"sub": Subscribe, "pub": Publish, "hist": History, "pres": Presence, "admin": Admin, "end": End, "own": Own, "pull": Pull,
+	"*": Subscribe | Publish | History | Presence | Admin | End | Own | Pull,
 }
 
 // grant gives rights to all topics of a pattern.
@@ -79,7 +80,7 @@ func parseGrant(pattern string, names []string) (g grant, err error) {
 	for _, name := range names {
 		r := rightNames[name]
 		if r == 0 {
-			return g, fmt.Errorf("%s is not a permission; the permissions are sub, pub, hist, pres, end, own and admin, and * for all", protocol.Quote(name))
+			return g, fmt.Errorf("%s is not a permission; the permissions are sub, pub, hist, pres, end, own, pull and admin, and * for all", protocol.Quote(name))
 		}
 		g.rights |= r
 	}
@@ -130,7 +131,7 @@ func (g *grant) everySystem(topic string) bool {
 
 // Require returns an error if the principal lacks a right to a topic.
 func (p *Principal) Require(want rights, topic string) error {
-	if want&(Publish|Admin|End|Own) != 0 && p != nil && p.byTicket {
+	if want&(Publish|Admin|End|Own|Pull) != 0 && p != nil && p.byTicket {
 		return protocol.Forbidden.Errorf("a ticket is read-only; send the token itself, on a WebSocket as a subprotocol or in a refresh")
 	}
 	if p.may(want, topic) {
