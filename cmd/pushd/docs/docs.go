@@ -18,6 +18,9 @@ var files embed.FS
 // index is the page that lists the others.
 const index = "README"
 
+// generatedGroup is the heading in the index above the pages that tests generate from the code.
+const generatedGroup = "Generated reference"
+
 // A Page is one file of the guide.
 type Page struct {
 	Name    string // of the file, without .md

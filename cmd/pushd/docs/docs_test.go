@@ -27,8 +27,11 @@ func TestEveryPageIsListed(t *testing.T) {
 	}
 }
 
-func TestAPageBeginsWithAnExample(t *testing.T) {
+func TestAPageAboutUsingPushdBeginsWithAnExample(t *testing.T) {
 	for _, p := range Pages() {
+		if !slices.Contains([]string{"Start", "Examples", "Use", "Clients"}, p.Group) {
+			continue
+		}
 		at := slices.IndexFunc(strings.Split(read(p.Name), "\n"), func(line string) bool { return strings.HasPrefix(line, "```") })
 		if at < 0 || at >= 12 {
 			t.Errorf("%s.md: the first example begins at line %d, want one within the first lines", p.Name, at+1)

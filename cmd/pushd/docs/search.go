@@ -23,7 +23,8 @@ type Hit struct {
 // section is the text between two headings.
 type section struct {
 	Hit
-	lines []string
+	lines     []string
+	generated bool
 }
 
 // sections are all sections of the guide, in reading order.
@@ -31,7 +32,7 @@ var sections = sync.OnceValue(func() []section {
 	var list []section
 	for _, p := range Pages() {
 		ids := newHeadingIDs()
-		now := section{Hit: Hit{Page: p.Name, Title: p.Title}}
+		now := section{Hit: Hit{Page: p.Name, Title: p.Title}, generated: p.Group == generatedGroup}
 		code := false
 		for line := range strings.SplitSeq(read(p.Name), "\n") {
 			code = code != strings.HasPrefix(line, "```")
@@ -45,31 +46,40 @@ var sections = sync.OnceValue(func() []section {
 				continue // the page's title
 			}
 			list = append(list, now)
-			now = section{Hit: Hit{Page: p.Name, Title: p.Title, Heading: strings.ReplaceAll(heading, "`", ""), Anchor: anchor}}
+			now.Heading, now.Anchor, now.lines = strings.ReplaceAll(heading, "`", ""), anchor, nil
 		}
 		list = append(list, now)
 	}
 	return list
 })
 
-// Search finds the sections that contain all words, the best first.
+// Search finds the sections that contain all words, the best first. Those of generated
+// pages come last: they name every feature many times, and explain none.
 func Search(words string) []Hit {
 	terms := strings.Fields(strings.ToLower(words))
 	if len(terms) == 0 {
 		return nil
 	}
 	type scored struct {
-		Hit
+		section
 		score int
 	}
 	var found []scored
 	for _, s := range sections() {
 		if score, excerpt := s.match(terms); score > 0 {
 			s.Excerpt = excerpt
-			found = append(found, scored{s.Hit, score})
+			found = append(found, scored{s, score})
 		}
 	}
-	slices.SortStableFunc(found, func(a, b scored) int { return cmp.Compare(b.score, a.score) })
+	slices.SortStableFunc(found, func(a, b scored) int {
+		switch {
+		case a.generated == b.generated:
+			return cmp.Compare(b.score, a.score)
+		case a.generated:
+			return 1
+		}
+		return -1
+	})
 	hits := make([]Hit, 0, maxHits)
 	for _, f := range found[:min(len(found), maxHits)] {
 		hits = append(hits, f.Hit)

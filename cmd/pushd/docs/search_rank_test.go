@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -32,5 +33,16 @@ func TestAnExcerptShowsTheMatch(t *testing.T) {
 func TestAnExcerptShowsOnlyTheTextOfLinks(t *testing.T) {
 	if got, want := plain("See [tokens](auth.md#tokens) and [limits](limits.md) for `[1]`"), "See tokens and limits for [1]"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestGeneratedPagesRankLast(t *testing.T) {
+	generated := func(h Hit) bool { return slices.Contains([]string{"commands", "configuration", "http-api"}, h.Page) }
+	for _, words := range []string{"keygen", "jwks", "tickets"} { // each is in a heading of a generated page, or often in one section
+		hits := Search(words)
+		first := slices.IndexFunc(hits, generated)
+		if first < 1 || slices.ContainsFunc(hits[first:], func(h Hit) bool { return !generated(h) }) {
+			t.Errorf("%q: got %v, want written pages, then generated ones", words, hits)
+		}
 	}
 }
