@@ -41,6 +41,9 @@ func (s *Server) recordRequest(r *http.Request, who *auth.Principal, topic strin
 	default:
 		return
 	}
+	if op == protocol.OperationPull {
+		topic = protocol.ConsumersTopic + "." + r.PathValue("name")
+	}
 	s.metrics.Rejections.Add(metrics.Attempt{
 		Operation: op, Transport: protocol.TransportHTTP, Topic: cmp.Or(topic, r.PathValue("topic")), Sub: subjectOf(who),
 		Addr: cmp.Or(s.identifier.Logins.Address(limits.ClientOf(r.Context()), r), limits.AddrOf(remoteAddr(r))),

@@ -34,7 +34,7 @@ func (s *Server) routeTable() api.Routes {
 		{Path: "/v1/rejections", AdminTopic: "$cluster", Methods: api.On(http.MethodGet, s.listRejections)},
 		{Path: "/v1/cluster/restore", AdminTopic: "$cluster", Methods: api.On(http.MethodPost, s.publishing.Restore)},
 	}, clientsAPI{o.Clients}.routes(), api.PresenceRoutes(o.Presence), api.TopicRoutes(cmp.Or[api.Topics](o.Topics, o.Broker)), api.ClusterRoutes(o.Cluster), api.PolicyRoutes(o.Policies), api.WebhookRoutes(o.Webhooks, s.rights.CheckSend),
-		api.RevocationRoutes(o.Revocations), s.compressor.Routes(append(api.StaticRoutes(), api.DocsRoutes(o.Docs)...)), s.addedRoutes())
+		api.ConsumerRoutes(o.Consumers, s.rights.CheckSend, s.admitPull), api.RevocationRoutes(o.Revocations), s.compressor.Routes(append(api.StaticRoutes(), api.DocsRoutes(o.Docs)...)), s.addedRoutes())
 }
 
 // addedRoutes returns the routes of Options.Routes and Options.Sockets.

@@ -55,6 +55,7 @@ type Options struct {
 	Limits     Limits
 	Deflate    bool // compress WebSockets if the client offers permessage-deflate
 
+	Consumers   api.Consumers   // nil: 404
 	Revocations api.Revocations // nil: 404
 	Topics      api.Topics      // serves /v1/topics; nil means Broker
 
@@ -107,6 +108,7 @@ type Server struct {
 	tasks        sync.WaitGroup  // goroutines that do what would block a loop
 	loops        *loop.Group
 	compressor   compress.Compressor
+	pulls        waitingPulls
 
 	untrustedProxy, badProxyHeader throttle     // of the warnings
 	excessHandshakes               atomic.Int32 // see serveExcess
@@ -164,7 +166,10 @@ func newServer(o Options, source fanout.Source) *Server {
 	s.publishing.Memory = &s.loops.Memory
 	s.routes = s.routeTable()
 	if o.Auth != nil {
-		o.Auth.OnRevoked = func() { s.visitSessions((*session.Session).CheckRevoked) }
+		o.Auth.OnRevoked = func() {
+			s.pulls.endRevoked()
+			s.visitSessions((*session.Session).CheckRevoked)
+		}
 	}
 	s.http = newHTTPServer(s)
 	return s

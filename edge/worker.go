@@ -33,7 +33,7 @@ func (s *Server) newWorker(l *loop.Loop) loop.Worker {
 	w.http = httpconn.Server{
 		Router: w, Handler: s, Running: s.running, Limiter: &s.limiter, Metrics: &s.metrics,
 		HeadTimeout: s.options.Limits.HandshakeTimeout, IdleTimeout: s.options.Limits.IdleTimeout,
-		IsProbe: isProbe, MaxExcess: max(1, maxExcess/s.options.loops),
+		IsProbe: isProbe, IsPoll: isPull, MaxExcess: max(1, maxExcess/s.options.loops),
 	}
 	return w
 }

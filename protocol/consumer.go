@@ -73,7 +73,7 @@ type PullRequest struct {
 
 // SettleRequest is the body of POST /v1/consumers/{name}/ack, …/nack and …/extend.
 type SettleRequest struct {
-	Receipts []string `json:"receipts"`          // 1 to 100
+	Receipts []string `json:"receipts"`          // at most 100
 	Lease    string   `json:"lease,omitempty"`   // only for extend: the time from now; "" means the consumer's
 	Delay    string   `json:"delay,omitempty"`   // only for nack: the time until the next attempt; "" means exponential backoff
 	Dead     bool     `json:"dead,omitempty"`    // only for nack: dead-letter the events now

@@ -81,6 +81,24 @@ func readJSON(w http.ResponseWriter, r *http.Request, v any, like string) error 
 	return decodeStrict(body, v, "the body", like)
 }
 
+// readOptionalJSON is readJSON for a body that may be empty. It rejects the fields as URL parameters, where they would
+// have no effect.
+func readOptionalJSON(w http.ResponseWriter, r *http.Request, v any, like string) error {
+	if r.URL.RawQuery != "" {
+		q := r.URL.Query()
+		for _, name := range []string{"after", "limit", "wait", "lease", "delay", "dead", "release"} {
+			if q.Has(name) {
+				return protocol.BadRequest.Errorf("%s is not a URL parameter here; the body must have the form %s", name, like)
+			}
+		}
+	}
+	body, err := readBody(w, r, maxSettleBody)
+	if err != nil || len(bytes.TrimSpace(body)) == 0 {
+		return err
+	}
+	return decodeStrict(body, v, "the body", like)
+}
+
 // DropBody reads and drops the rest of a refused request's body over HTTP/2. Clients
 // such as curl lose the answer if the stream is reset while they send. Over HTTP/1.1,
 // the event loop does this.

@@ -4,8 +4,10 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/input"
 )
 
 // ParseQuery parses the query string.
@@ -44,6 +46,21 @@ func CommandLimit(n, most int) (int, error) {
 		return protocol.DefaultPageEvents, nil
 	}
 	return ParseLimit(strconv.Itoa(n), most)
+}
+
+// ParseWait parses how long a poll or pull may wait: a duration, limited to MaxWait.
+func ParseWait(s string) (time.Duration, error) {
+	if s == "" {
+		return 0, nil
+	}
+	d, err := time.ParseDuration(s) // the common forms, without allocating
+	if err != nil {
+		d, err = input.Duration(s)
+	}
+	if err != nil || d < 0 {
+		return 0, protocol.BadRequest.Errorf("wait=%s: must be a duration such as 25s, at most %v", protocol.Quote(s), MaxWait)
+	}
+	return min(d, MaxWait), nil
 }
 
 // ParseBool parses a boolean parameter. If it is missing, the result is false.

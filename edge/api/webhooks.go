@@ -40,6 +40,7 @@ func WebhookRoutes(hooks Webhooks, mayRead func(maker *auth.Principal, topics []
 		{Path: "/{id}", Methods: map[string]Handler{http.MethodGet: aboutWebhook(a, Webhooks.Get), http.MethodPatch: a.patch, http.MethodDelete: a.delete}},
 		{Path: "/{id}/attempts", Methods: On(http.MethodGet, a.attempts)},
 		{Path: "/{id}/dead-letters", Methods: On(http.MethodGet, a.deadLetters)},
+		{Path: "/{id}/dead-letters/redeliver", Methods: On(http.MethodPost, a.redeliver)},
 		{Path: "/{id}/pause", Methods: On(http.MethodPost, aboutWebhook(a, Webhooks.Pause))},
 		{Path: "/{id}/resume", Methods: On(http.MethodPost, a.resume)},
 		{Path: "/{id}/test", Methods: On(http.MethodPost, aboutWebhook(a, Webhooks.Test))},
@@ -148,9 +149,7 @@ func (a webhooksAPI) attempts(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a webhooksAPI) replay(w http.ResponseWriter, r *http.Request) error {
-	var q struct {
-		After scalarText `json:"after"`
-	}
+	var q afterBody
 	if err := readJSON(w, r, &q, `{"after":"@24h"}`); err != nil {
 		return err
 	}

@@ -1,12 +1,9 @@
 package api
 
 import (
-	"encoding/json"
 	"net/http"
 
-	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/protocol"
-	"github.com/pushd/pushd/protocol/wire"
 )
 
 // list serves GET /v1/webhooks?owner=&topic=&after=&limit=.
@@ -49,38 +46,6 @@ func parseWebhookQuery(r *http.Request) (q protocol.WebhookQuery, err error) {
 		_, err = protocol.ParseSelectors([]string{q.Topic})
 	}
 	return q, err
-}
-
-// deadLetters serves GET /v1/webhooks/{id}/dead-letters?after=&limit=. Dead letters are past events, so they need hist.
-func (a webhooksAPI) deadLetters(w http.ResponseWriter, r *http.Request) error {
-	if a.registry == nil {
-		return errUnsupported("listing dead letters")
-	}
-	q, limit, err := ParsePage(r)
-	if err != nil {
-		return err
-	}
-	who, id := PrincipalOf(r), r.PathValue("id")
-	spec, _, err := a.registry.Lookup(r.Context(), id, "")
-	if err == nil {
-		err = a.mayRead(who, spec.Topics, "earliest")
-	}
-	if err != nil {
-		return err
-	}
-	b, err := a.registry.DeadLetters(r.Context(), id, q.Get("after"), limit, func(topic string) bool { return who.Require(auth.History, topic) == nil })
-	page := struct {
-		Events []json.RawMessage `json:"events"`
-		wire.Page
-	}{[]json.RawMessage{}, wire.Page{Cursor: b.Cursor, UpToDate: b.UpToDate}}
-	for _, item := range b.Items {
-		if item.Event != nil {
-			page.Events = append(page.Events, wire.AppendEnvelopeEnd(wire.AppendEnvelope(nil, &item.Event.Event), item.Cursor))
-		} else if item.Gap != nil {
-			page.Gaps = append(page.Gaps, *item.Gap)
-		}
-	}
-	return WriteAnswer(w, page, err)
 }
 
 // errUnsupported is for a [Webhooks] that lacks an optional interface.

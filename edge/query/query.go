@@ -13,12 +13,8 @@ import (
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/internal/pollhead"
 	"github.com/pushd/pushd/protocol"
-	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/protocol/wire"
 )
-
-// maxWait is the longest time for a long poll. Many proxies time out after 60 s.
-const maxWait = 55 * time.Second
 
 // Query is what a reader asks for, by any transport.
 type Query struct {
@@ -106,7 +102,7 @@ func parseOptions(path string, values url.Values) (q *Query, err error) {
 	if q.Limit, err = api.ParseLimit(values.Get("limit"), protocol.MaxPageEvents); err != nil {
 		return nil, err
 	}
-	if q.Wait, err = parseWait(values.Get("wait")); err != nil {
+	if q.Wait, err = api.ParseWait(values.Get("wait")); err != nil {
 		return nil, err
 	}
 	if q.Attendee, err = parseAttendee(values); err != nil {
@@ -150,21 +146,6 @@ func parseTopics(path string, params []string) ([]protocol.Selector, error) {
 		return nil, nil
 	}
 	return protocol.ParseSelectors(names)
-}
-
-// parseWait parses how long a poll may wait: a duration, limited to maxWait.
-func parseWait(s string) (time.Duration, error) {
-	if s == "" {
-		return 0, nil
-	}
-	d, err := time.ParseDuration(s) // the common forms, without allocating
-	if err != nil {
-		d, err = input.Duration(s)
-	}
-	if err != nil || d < 0 {
-		return 0, protocol.BadRequest.Errorf("wait=%s: must be a duration such as 25s, at most %v", protocol.Quote(s), maxWait)
-	}
-	return min(d, maxWait), nil
 }
 
 // ParseOnGap parses on_gap. isError means that a gap ends the subscription.

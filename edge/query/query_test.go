@@ -12,8 +12,8 @@ func FuzzParseWaitAndLimit(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		if d, err := parseWait(s); err == nil && (d < 0 || d > maxWait) {
-			t.Errorf("parseWait(%q): got %v", s, d)
+		if d, err := api.ParseWait(s); err == nil && (d < 0 || d > api.MaxWait) {
+			t.Errorf("ParseWait(%q): got %v", s, d)
 		}
 		if n, err := api.ParseLimit(s, protocol.MaxPageEvents); err == nil && (n < 1 || n > protocol.MaxPageEvents) {
 			t.Errorf("parseLimit(%q): got %d", s, n)

@@ -71,12 +71,14 @@ func (c *Conn) Handle(e loop.Event) {
 	}
 }
 
-// receivedEOF handles a client that has closed its sending side. It still gets its responses.
+// receivedEOF handles a client that has closed its sending side. It still gets its responses, unless it polls.
 func (c *Conn) receivedEOF() {
 	switch x := c.exchange; {
 	case c.pending && x != nil && !x.framing.Ended():
 		x.abortBody(io.ErrUnexpectedEOF)
 		c.conn.Pause()
+	case c.pending && x != nil && x.isPoll:
+		c.conn.Close()
 	case c.pending, c.conn.Backlog() > 0:
 		c.conn.Pause()
 	case c.conn.HasInput() && x == nil:

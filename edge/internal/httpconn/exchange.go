@@ -24,6 +24,7 @@ type exchange struct {
 	charged        int                // those of them that are charged to the budget
 	awaitsContinue bool               // the client sends its body only after "100 Continue"
 	closeAfter     bool               // close the connection after the body
+	isPoll         bool               // see Server.IsPoll
 }
 
 func (c *Conn) newExchange(r *http.Request) *exchange {
@@ -42,7 +43,7 @@ func (x *exchange) startHandler(head *http.Request) {
 	if c.conn.Client != nil {
 		ctx = limits.WithClient(ctx, c.conn.Client)
 	}
-	x.cancel = cancel
+	x.cancel, x.isPoll = cancel, c.server.IsPoll != nil && c.server.IsPoll(head)
 	r, w := head.WithContext(ctx), http1.NewResponse(head)
 	r.Body = http.NoBody
 	c.Defer() // handlers have their own time limits

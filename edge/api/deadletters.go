@@ -1,0 +1,91 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/edge/auth"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// deadLetters serves GET /v1/webhooks/{id}/dead-letters?after=&limit=. Dead letters are past events, so they need hist.
+func (a webhooksAPI) deadLetters(w http.ResponseWriter, r *http.Request) error {
+	if a.registry == nil {
+		return errUnsupported("listing dead letters")
+	}
+	spec, _, err := a.registry.Lookup(r.Context(), r.PathValue("id"), "")
+	if err == nil {
+		err = a.mayRead(PrincipalOf(r), spec.Topics, "earliest")
+	}
+	if err != nil {
+		return err
+	}
+	return writeDeadLetters(w, r, r.PathValue("id"), a.registry.DeadLetters)
+}
+
+// writeDeadLetters responds with a page of the dead letters of a webhook or consumer.
+func writeDeadLetters(w http.ResponseWriter, r *http.Request, id string, read func(ctx context.Context, id, after string, limit int, visible func(topic string) bool) (broker.Batch, error)) error {
+	q, limit, err := ParsePage(r)
+	if err != nil {
+		return err
+	}
+	b, err := read(r.Context(), id, q.Get("after"), limit, visibleTo(r))
+	page := struct {
+		Events []json.RawMessage `json:"events"`
+		wire.Page
+	}{[]json.RawMessage{}, wire.Page{Cursor: b.Cursor, UpToDate: b.UpToDate}}
+	for _, item := range b.Items {
+		if item.Event != nil {
+			page.Events = append(page.Events, wire.AppendEnvelopeEnd(wire.AppendEnvelope(nil, &item.Event.Event), item.Cursor))
+		} else if item.Gap != nil {
+			page.Gaps = append(page.Gaps, *item.Gap)
+		}
+	}
+	return WriteAnswer(w, page, err)
+}
+
+// visibleTo returns a function that reports whether the client may read past events of a topic.
+func visibleTo(r *http.Request) func(topic string) bool {
+	who := PrincipalOf(r)
+	return func(topic string) bool { return who.Require(auth.History, topic) == nil }
+}
+
+// redeliveringWebhooks is a [Webhooks] that can redeliver dead letters.
+type redeliveringWebhooks interface {
+	Redeliver(ctx context.Context, id, after string) (protocol.Webhook, error)
+}
+
+// redeliver serves POST /v1/webhooks/{id}/dead-letters/redeliver.
+func (a webhooksAPI) redeliver(w http.ResponseWriter, r *http.Request) error {
+	hooks, ok := a.Webhooks.(redeliveringWebhooks)
+	if !ok {
+		return errUnsupported("redelivery")
+	}
+	after, err := readAfter(w, r)
+	if err == nil {
+		err = a.checkTopics(r, "earliest")
+	}
+	if err != nil {
+		return err
+	}
+	v, err := hooks.Redeliver(r.Context(), r.PathValue("id"), after)
+	if err != nil {
+		return err
+	}
+	return WriteJSON(w, http.StatusAccepted, v)
+}
+
+// afterBody is the body of a replay or a redelivery.
+type afterBody struct {
+	After scalarText `json:"after"`
+}
+
+// readAfter reads an afterBody, which may be empty.
+func readAfter(w http.ResponseWriter, r *http.Request) (string, error) {
+	var q afterBody
+	err := readOptionalJSON(w, r, &q, `{"after":"@24h"}`)
+	return string(q.After), err
+}
