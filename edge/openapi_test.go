@@ -35,6 +35,7 @@ func TestTheDescriptionHasAllRoutes(t *testing.T) {
 			}
 		}
 	}
+	delete(described, "POST /v1/sources/{name}") // a node adds it; the journeys compare it with the document
 	for _, r := range newServer(Options{Routes: pusher.New(pusher.Options{}).Routes}, nil).routes {
 		if r.Public && !strings.HasSuffix(r.Path, "z") { // pages and scripts
 			continue

@@ -96,7 +96,7 @@ func (s *Server) dispatch(w *tracker, r *http.Request) error {
 	}
 	route := s.routes.Find(r)
 	switch {
-	case r.Method != http.MethodOptions:
+	case r.Method != http.MethodOptions, route != nil && route.Methods[http.MethodOptions] != nil:
 	case route != nil && api.CloudHandshake(w, r, route):
 		return nil
 	case route != nil:

@@ -78,8 +78,9 @@ func startGuarded(t *testing.T) *guarded {
 	mustRun(t, "keygen", file("cluster.key"))
 	mustRun(t, "keygen", file("auth.key"))
 	writeFile(t, file("keys.jsonl"), "")
+	writeFile(t, file("sources.yaml"), "- {name: shop, scheme: token, header: X-Token, id_header: X-Id, topic: shop.in, secrets: [k7Qm2vXr9LpT4wZn]}")
 	c := &guarded{
-		flags: append([]string{"--cluster-key-file", file("cluster.key"), "--auth-hs256-key-file", file("auth.key"), "--auth-keys-file", file("keys.jsonl")}, openFlags...),
+		flags: append([]string{"--cluster-key-file", file("cluster.key"), "--auth-hs256-key-file", file("auth.key"), "--auth-keys-file", file("keys.jsonl"), "--sources-file", file("sources.yaml")}, openFlags...),
 		known: map[string]string{
 			"auth.key": file("auth.key"), "keys.jsonl": file("keys.jsonl"), "cluster.key": file("cluster.key"),
 			"big": "[" + strings.Join(slices.Repeat([]string{`{"topic":"big","data":"` + strings.Repeat("x", 1<<20) + `"}`}, 15), ",") + "]",

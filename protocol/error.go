@@ -30,12 +30,14 @@ const (
 	TokenInURL         Code = "token_in_url"         // 400: tokens must not stand in URLs, which are logged
 	Unauthorized       Code = "unauthorized"         // 401: no token, key or ticket came with the request
 	BadToken           Code = "bad_token"            // 401: the token, key or ticket is not valid here
+	BadSignature       Code = "bad_signature"        // 401: an inbound webhook is not signed with a secret of its source
 	TokenExpired       Code = "token_expired"        // 401: get a new one
 	Forbidden          Code = "forbidden"            // 403
 	OriginNotAllowed   Code = "origin_not_allowed"   // 403
 	PresenceOff        Code = "presence_off"         // 403: the topic's policy has turned presence off
 	NoSuchRoute        Code = "no_such_route"        // 404: the path is not part of the API
 	NoSuchTopic        Code = "no_such_topic"        // 404
+	NoSuchSource       Code = "no_such_source"       // 404
 	NoSuchPolicy       Code = "no_such_policy"       // 404
 	NoSuchNode         Code = "no_such_node"         // 404
 	NoSuchWebhook      Code = "no_such_webhook"      // 404
@@ -76,11 +78,11 @@ const (
 // Status returns the HTTP status of answers with this code.
 func (c Code) Status() int {
 	switch c {
-	case Unauthorized, BadToken, TokenExpired:
+	case Unauthorized, BadToken, BadSignature, TokenExpired:
 		return http.StatusUnauthorized
 	case Forbidden, OriginNotAllowed, PresenceOff, ProducerFenced, Disconnected:
 		return http.StatusForbidden
-	case NoSuchRoute, NoSuchTopic, NoSuchPolicy, NoSuchNode, NoSuchWebhook, NoSuchConsumer, NoSuchConnection, NoSuchRevocation:
+	case NoSuchRoute, NoSuchTopic, NoSuchSource, NoSuchPolicy, NoSuchNode, NoSuchWebhook, NoSuchConsumer, NoSuchConnection, NoSuchRevocation:
 		return http.StatusNotFound
 	case MethodNotAllowed:
 		return http.StatusMethodNotAllowed

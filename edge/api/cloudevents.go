@@ -23,11 +23,18 @@ func CloudHandshake(w http.ResponseWriter, r *http.Request, route *Route) bool {
 	if topic != "" && (protocol.CheckTopic(topic) != nil || protocol.IsSystemTopic(topic)) {
 		return false
 	}
-	w.Header().Set("Allow", route.Allow())
-	w.Header().Set("WebHook-Allowed-Origin", origin)
-	w.Header().Set("WebHook-Allowed-Rate", "*")
-	w.WriteHeader(http.StatusOK)
+	AllowDeliveries(w, r, route.Allow())
 	return true
+}
+
+// AllowDeliveries answers an OPTIONS request, and consents to webhooks from the origin that it names.
+func AllowDeliveries(w http.ResponseWriter, r *http.Request, methods string) {
+	w.Header().Set("Allow", methods)
+	if origin := r.Header.Get("WebHook-Request-Origin"); origin != "" {
+		w.Header().Set("WebHook-Allowed-Origin", origin)
+		w.Header().Set("WebHook-Allowed-Rate", "*")
+	}
+	w.WriteHeader(http.StatusOK)
 }
 
 // isCloudBinary reports whether a request is a CloudEvent in binary mode, or is meant to be

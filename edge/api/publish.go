@@ -77,6 +77,11 @@ func (a *Publishing) Publish(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
+// ReadPayload reads a request's body as it was sent, up to the size of an event.
+func (a *Publishing) ReadPayload(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	return readBody(w, r, a.EventBytes)
+}
+
 // store publishes one event and writes the response.
 func (a *Publishing) store(w http.ResponseWriter, r *http.Request, p protocol.Publish) error {
 	if err := a.Admit(PrincipalOf(r), &p); err != nil {

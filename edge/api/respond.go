@@ -51,7 +51,7 @@ func WriteProblem(w http.ResponseWriter, err error) {
 	if e.RetryAfter > 0 {
 		h.Set("Retry-After", strconv.FormatInt(int64((e.RetryAfter+time.Second-1)/time.Second), 10))
 	}
-	if challenge := challengeOf(&e); challenge != "" {
+	if challenge := challengeOf(&e); challenge != "" && h.Get("WWW-Authenticate") == "" {
 		h.Set("WWW-Authenticate", challenge)
 	}
 	h.Del("ETag")
@@ -65,6 +65,8 @@ func challengeOf(e *protocol.Error) string {
 	switch {
 	case e.Code == protocol.Unauthorized:
 		return `Bearer realm="pushd"`
+	case e.Code == protocol.BadSignature:
+		return `Signature realm="pushd"`
 	case e.Code == protocol.Forbidden:
 		return `Bearer realm="pushd", error="insufficient_scope"`
 	case e.Code.Status() == http.StatusUnauthorized:

@@ -112,5 +112,5 @@ func (t *Route) Allow() string {
 		list = append(list, m)
 	}
 	slices.Sort(list)
-	return strings.Join(list, ", ")
+	return strings.Join(slices.Compact(list), ", ")
 }

@@ -49,7 +49,7 @@ func runAgent(c *cli.Context) error {
 	if c.Command.Name == "join" && len(cfg.Join) == 0 {
 		return &usage{"specify at least one member's gossip address, such as 10.0.0.1:7342", "pushctl agent join --help"}
 	}
-	if err := cfg.loadPusherApps(); err != nil {
+	if err := cfg.loadLists(); err != nil {
 		return err
 	}
 	level, err := cfg.level()

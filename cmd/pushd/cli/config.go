@@ -73,12 +73,15 @@ func checkConfig(c *cli.Context) error {
 	return err
 }
 
-// check loads the Pusher apps, and refuses settings with which no node can start.
+// loadLists reads the Pusher apps and the sources.
+func (c *config) loadLists() error { return cmp.Or(c.loadPusherApps(), c.loadSources()) }
+
+// check loads the lists, and refuses settings with which no node can start.
 func (c *config) check() error {
 	if _, err := c.level(); err != nil {
 		return err
 	}
-	if err := c.loadPusherApps(); err != nil {
+	if err := c.loadLists(); err != nil {
 		return err
 	}
 	return c.Check()

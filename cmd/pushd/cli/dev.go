@@ -93,5 +93,5 @@ func readDevConfig(c *cli.Context) (*config, error) {
 	}
 	cfg.warnings = append(cfg.warnings, cfg.Warnings()...)
 	cfg.Settings = cfg.described()
-	return cfg, cfg.loadPusherApps()
+	return cfg, cfg.loadLists()
 }

@@ -18,6 +18,7 @@ type config struct {
 	node.Config
 	LogLevel string
 	pusher   pusherSources
+	sources  string // the file with the sources of inbound webhooks
 	origins  map[string]string // by the setting's name; one that is not set has none
 
 	warnings       []string // a node logs them and starts; config check fails
@@ -115,6 +116,7 @@ func clientSettings() []setting {
 		{"auth-keys-file", groupAuth, "`FILE` with API keys and their permissions (see pushctl token --api-key)", "none", false, func(c *config) any { return &c.AuthKeysFile }},
 		{pusherAppSetting, groupAuth, "serve a Pusher Channels app with the credentials `ID:KEY:SECRET`; repeatable, and the same on all nodes", "none", true, func(c *config) any { return &c.pusher.specs }},
 		{pusherAppsFileName, groupAuth, "YAML `FILE` with Pusher Channels apps, their secrets and their options", "none", true, func(c *config) any { return &c.pusher.file }},
+		{sourcesFileName, groupAuth, "YAML `FILE` with the providers that may send webhooks to /v1/sources/NAME, and their secrets; the same on all nodes", "none", true, func(c *config) any { return &c.sources }},
 		{"insecure-no-auth", groupAuth, "serve clients beyond loopback without authentication", "false", false, func(c *config) any { return &c.InsecureNoAuth }},
 	}
 }

@@ -22,6 +22,15 @@ type yamlValue struct {
 	text    string
 	list    bool // a list of other than one item
 	problem string
+	items   []string // of a list, whose own commas they keep
+}
+
+// scalars returns the items of a list, or the scalar.
+func (v yamlValue) scalars() []string {
+	if v.items == nil && !v.list {
+		return []string{v.text}
+	}
+	return v.items
 }
 
 // yamlAnchors holds the anchored values seen so far, by name.
@@ -89,6 +98,7 @@ func (a *yamlAnchors) resolveList(n *ast.SequenceNode) (v yamlValue, err error) 
 		if size += len(item.text) + 1; size > maxValueBytes {
 			return v, fmt.Errorf("the list is longer than %d bytes", maxValueBytes)
 		}
+		v.items = append(v.items, item.scalars()...)
 		if items = append(items, item.text); item.problem != "" {
 			v.problem = item.problem
 		}

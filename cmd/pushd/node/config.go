@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
 	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/cmd/pushd/telemetry"
@@ -76,6 +77,8 @@ type Config struct {
 	AuthJWKSAllowHTTP bool     // AuthJWKSURL may be http beyond loopback
 
 	PusherApps []pusher.App // served on ClientAddr; IDs and keys must be unique
+
+	Sources []inbound.Source // of inbound webhooks; each must be valid
 
 	Limits    Limits // of clients
 	WSDeflate bool   // compress WebSockets where clients offer permessage-deflate

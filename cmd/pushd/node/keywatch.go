@@ -9,12 +9,13 @@ import (
 )
 
 // Reload applies those settings of cfg that a running node can change:
-// ReplaceAfter, DrainTimeout and PusherApps. It also reads the file of cluster keys again.
+// ReplaceAfter, DrainTimeout, PusherApps and Sources. It also reads the file of cluster keys again.
 // Certificates and clients' keys are read whenever their files change.
 func (n *Node) Reload(cfg Config) {
 	cfg = cfg.withDefaults()
 	n.reloaded.Store(&cfg)
 	n.pusher.SetApps(cfg.PusherApps)
+	n.sources.SetSources(cfg.Sources)
 	select {
 	case n.readKeys <- struct{}{}:
 	default:

@@ -12,6 +12,7 @@ func (n *Node) read() *telemetry.Reading {
 	return &telemetry.Reading{
 		Edge: n.edge.Stats(), Presence: n.presence.Stats(), Webhook: n.webhooks.Stats(), Broker: n.broker.Stats(), Store: n.store.Stats(),
 		Revocations: n.catalog.Current().Revocations.Len(),
+		Sources:     n.sources.Requests(),
 		Cluster:     n.clusterStats(), Pusher: n.pusher.Stats(), Certificates: n.certificateTimes(time.Now()),
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/webhook"
@@ -24,6 +25,7 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/presencelog"
 	"github.com/pushd/pushd/cmd/pushd/telemetry"
 	"github.com/pushd/pushd/edge"
+	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -37,6 +39,7 @@ type Node struct {
 	presence      *presence.Presence
 	recorder      *presencelog.Recorder
 	pusher        pusherApps
+	sources       inbound.Service
 	store         *raftstore.Store
 	broker        *broker.Broker
 	catalogState  *catalog.StateMachine
@@ -240,9 +243,12 @@ func (n *Node) openEdge(run context.Context) error {
 		return err
 	}
 	n.revocations = revocations{n, time.Now(), auth}
+	n.sources.Log = n.log
+	n.sources.SetSources(n.cfg.Sources)
+	routes := func(p *api.Publishing) []api.Route { return append(n.pusher.Routes(p), n.sources.Route(p)) }
 	n.edge = edge.New(edge.Options{
 		Broker: n.broker, Topics: clientBroker{n.broker, n}, Cluster: clusterAPI{n}, Clients: clientsAPI{n}, Policies: policies{n}, Presence: presenceAPI{n}, Metrics: n.telemetry.Handler, Debug: n.debugHandler(), Webhooks: currentWebhooks{webhook.Registry{Dispatcher: n.webhooks}, n},
-		Sockets: n.pusher.Sockets(), Routes: n.pusher.Routes, Rejections: n.rejections,
+		Sockets: n.pusher.Sockets(), Routes: routes, Rejections: n.rejections,
 		Docs: docs.Handler(), Health: n, Log: n.log, Tracer: n.telemetry.Tracer(), DrainWindow: n.drainWindow, Deflate: n.cfg.WSDeflate, Limits: n.cfg.Limits,
 		Auth: auth, Revocations: n.revocations, Secret: func() []byte { return n.catalog.Current().CursorKey }, TicketTime: n.cfg.TicketTime, Origins: n.cfg.AllowOrigin, AnyHost: n.cfg.InsecureNoAuth, Proxies: n.proxies,
 	})

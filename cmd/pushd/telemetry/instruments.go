@@ -16,6 +16,7 @@ type instrument struct {
 	value func(r *Reading) float64
 	by    func(r *Reading) map[string]uint64 // in place of value: one for each value of label
 	label string
+	each  func(r *Reading, observe func(n uint64, labels ...attribute.KeyValue)) // in place of both, for several labels
 }
 
 func gauge[N int | int64 | float64](name, unit, help string, value func(r *Reading) N) instrument {
@@ -109,6 +110,16 @@ var instruments = []instrument{
 	counter("pushd.presence.queries", "{query}", "Presence queries sent to other nodes.", func(r *Reading) uint64 { return r.Presence.Asked }),
 	counter("pushd.presence.query.failures", "{query}", "Presence queries that received no response.", func(r *Reading) uint64 { return r.Presence.Unheard }),
 
+	{
+		name: "pushd.source.requests", unit: "{request}", counter: true,
+		help: "Inbound webhook requests, by source and result: stored, duplicate, bad_signature, too_large, failed or no_such_source.",
+		each: func(r *Reading, observe func(uint64, ...attribute.KeyValue)) {
+			for o, n := range r.Sources {
+				observe(n, attribute.String("source", o.Source), attribute.String("result", o.Result))
+			}
+		},
+	},
+
 	perApp("pushd.pusher.connections", "{connection}", "Open Pusher connections, by app.", false, func(s pusher.Stats) uint64 { return s.Connections }),
 	perApp("pushd.pusher.subscriptions", "{subscription}", "Subscriptions to Pusher channels, by app.", false, func(s pusher.Stats) uint64 { return s.Subscriptions }),
 	perApp("pushd.pusher.triggered", "{event}", "Events triggered through the Pusher HTTP API, once per channel, by app.", true, func(s pusher.Stats) uint64 { return s.Triggered }),
@@ -137,6 +148,12 @@ func (d *instrument) make(m metric.Meter) (metric.Float64Observable, error) {
 }
 
 func (d *instrument) observe(r *Reading, as metric.Float64Observable, o metric.Observer) {
+	if d.each != nil {
+		d.each(r, func(n uint64, labels ...attribute.KeyValue) {
+			o.ObserveFloat64(as, float64(n), metric.WithAttributes(labels...))
+		})
+		return
+	}
 	if d.by == nil {
 		o.ObserveFloat64(as, d.value(r))
 		return

@@ -13,6 +13,7 @@ import (
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/resource"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cluster/presence"
@@ -45,7 +46,8 @@ func newMeters(who *resource.Resource, process prometheus.Gatherer, readers ...s
 	if err != nil {
 		return m, err
 	}
-	options := []sdkmetric.Option{sdkmetric.WithResource(who), sdkmetric.WithReader(exporter)}
+	// The configuration bounds every label. The SDK's own limit would merge the series of many apps or sources.
+	options := []sdkmetric.Option{sdkmetric.WithResource(who), sdkmetric.WithReader(exporter), sdkmetric.WithCardinalityLimit(0)}
 	for _, r := range readers {
 		options = append(options, sdkmetric.WithReader(r))
 	}
@@ -89,6 +91,7 @@ type Reading struct {
 
 	Revocations  int
 	Pusher       map[string]pusher.Stats // by app
+	Sources      map[inbound.Outcome]uint64
 	Certificates map[string]uint64       // seconds until they expire, by file
 }
 

@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
+)
+
+const sourceSecret = "k7Qm2vXr9LpT4wZn"
+
+func sourcesIn(t *testing.T, text string) ([]inbound.Source, error) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"sources.yaml": text, "two": "# rotation\r\n" + sourceSecret + "-1\r\n" + sourceSecret + "-2\r\n", "template": "{{ webhook_secret_of_github }}"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := &config{sources: filepath.Join(dir, "sources.yaml")}
+	err := c.loadSources()
+	return c.Sources, err
+}
+
+func TestSourcesKeepTheSpellingOfTheirSecrets(t *testing.T) {
+	t.Setenv("SOURCE_SECRET", sourceSecret+",x")
+	list, err := sourcesIn(t, `
+- &first
+  name: 007
+  scheme: hmac
+  topic: in
+  header: X-Signature
+  keep_headers: [X-A, X-B]
+  secrets: ["${SOURCE_SECRET}", 0012345678901234567]
+- {<<: *first, name: b, secret_file: two, keep_headers: []}
+- {<<: *first, name: c, secrets: `+sourceSecret+`}
+`)
+	var got []string
+	for _, s := range list {
+		got = append(got, s.Name+fmt.Sprint(s.KeepHeaders))
+		for _, secret := range s.Secrets {
+			got = append(got, secret.Reveal())
+		}
+	}
+	want := []string{"007[X-A X-B]", sourceSecret + ",x", "0012345678901234567", "b[]", sourceSecret + "-1", sourceSecret + "-2", "c[X-A X-B]", sourceSecret}
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+}
+
+func TestErrorsAboutSourcesNameTheCauseButNoSecret(t *testing.T) {
+	valid := "- &s {name: s, scheme: github, topic: in, secrets: [" + sourceSecret + "]}\n"
+	var many strings.Builder
+	for i := range inbound.MaxSources {
+		fmt.Fprintf(&many, "- {<<: *s, name: s%d}\n", i)
+	}
+	with := func(fields string) string { return valid + "- {<<: *s, name: t, " + fields + "}" }
+	for text, want := range map[string]string{
+		"":                                   "is empty",
+		sourceSecret:                         "want a list of sources",
+		valid + "- *s":                       "sources.yaml:2: duplicate name s",
+		valid + many.String():                "at most 1000 sources",
+		"- {scheme: github}":                 "name: want",
+		with("scheme: " + sourceSecret):      "scheme: want one of github, hmac",
+		with("topic: a.*"):                   "topic: want",
+		with("topic: $webhooks"):             "topic: want",
+		with("secret: x"):                    "did you mean secrets?",
+		with("secrets: []"):                  "want 1 to 4 secrets",
+		with("secrets: [a, b, c, d, e]"):     "want 1 to 4 secrets",
+		with("secrets: [k7Qm2vXr9LpT4wZ]"):   "at least 16 bytes",
+		with(`secrets: ["${UNSET_SECRET}"]`): "not set",
+		with("secret_file: template"):        "placeholder",
+		with("secret_file: absent"):          "absent",
+		with("secret_file: two, secrets: x"): "either secrets or secret_file",
+		with("scheme: standard"):             "16 bytes in base64",
+		with("header: X-Signature"):          "only to the schemes hmac and token",
+		with("scheme: hmac"):                 "header is missing",
+		with("keep_headers: [cookie]"):       "credentials",
+
+		with("scheme: hmac, header: X, encoding: base32"):       "want hex or base64",
+		with("scheme: token, header: X, keep_headers: [x]"):     "keep_headers: Authorization",
+		with("scheme: token, id_header: Authorization"):         "id_header: Authorization",
+		with(`scheme: token, header: "X: ` + sourceSecret + `"`): "header: want the name",
+	} {
+		if _, err := sourcesIn(t, text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), sourceSecret[:8]) {
+			t.Errorf("file %.200q: got %v, want %q without the secret", text, err, want)
+		}
+	}
+}

@@ -1,0 +1,169 @@
+package inbound
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/pushd/pushd/edge/api"
+	"github.com/pushd/pushd/protocol"
+)
+
+// Outcome is a source's name and the result of a request. The name is "" for unknown sources.
+type Outcome struct{ Source, Result string }
+
+// results are the values of the metric's label for a known source.
+var results = []string{"stored", "duplicate", "bad_signature", "too_large", "failed"}
+
+// Service serves the sources of a node. The zero value has none.
+type Service struct {
+	Log *slog.Logger
+
+	mu      sync.Mutex // guards what follows
+	sources map[string]*Source
+	tallies map[Outcome]*tally
+}
+
+type tally struct {
+	count  uint64
+	logged time.Time
+}
+
+// SetSources replaces the sources, which must be valid. Those that remain keep their counters.
+func (s *Service) SetSources(list []Source) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := s.tallies
+	s.sources, s.tallies = map[string]*Source{}, map[Outcome]*tally{}
+	keep := func(o Outcome) { s.tallies[o] = cmp.Or(before[o], new(tally)) } // from 0, so that alerts see the first failure
+	keep(Outcome{Result: string(protocol.NoSuchSource)})
+	for _, source := range list {
+		s.sources[source.Name] = &source
+		for _, result := range results {
+			keep(Outcome{source.Name, result})
+		}
+	}
+}
+
+// Requests counts the requests since the node started.
+func (s *Service) Requests() map[Outcome]uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	counts := make(map[Outcome]uint64, len(s.tallies))
+	for o, t := range s.tallies {
+		counts[o] = t.count
+	}
+	return counts
+}
+
+// Route returns the route of all sources.
+func (s *Service) Route(p *api.Publishing) api.Route {
+	receive := func(w http.ResponseWriter, r *http.Request) error {
+		done, err := s.receive(w, r, p)
+		s.record(r, done.Duplicate, err)
+		return api.WriteAnswer(w, map[string]any{"id": done.ID, "duplicate": done.Duplicate}, err)
+	}
+	return api.Route{
+		Path: "/v1/sources/{name}", Public: true, AnyOrigin: true, Operation: protocol.OperationPublish,
+		Methods: map[string]api.Handler{http.MethodPost: receive, http.MethodOptions: s.handshake},
+	}
+}
+
+func (s *Service) source(r *http.Request) (*Source, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if source := s.sources[r.PathValue("name")]; source != nil {
+		return source, nil
+	}
+	return nil, protocol.NoSuchSource.Errorf("no source is named %s; add it to --sources-file on every node", protocol.Quote(r.PathValue("name")))
+}
+
+// handshake consents to deliveries, as the CloudEvents webhook specification defines.
+func (s *Service) handshake(w http.ResponseWriter, r *http.Request) error {
+	if _, err := s.source(r); err != nil {
+		return err
+	}
+	api.AllowDeliveries(w, r, "OPTIONS, POST")
+	return nil
+}
+
+// readClaim checks all that can be checked without the body.
+func (s *Service) readClaim(w http.ResponseWriter, r *http.Request) (*Source, claim, error) {
+	source, err := s.source(r)
+	if err != nil {
+		return nil, claim{}, err
+	}
+	c, err := schemes[source.Scheme](source, r, time.Now())
+	if err != nil && source.Scheme == "token" {
+		w.Header().Set("WWW-Authenticate", `Basic realm="pushd"`) // some providers send the password only after a challenge
+	}
+	return source, c, err
+}
+
+func (s *Service) receive(w http.ResponseWriter, r *http.Request, p *api.Publishing) (none protocol.Published, err error) {
+	if _, _, err := s.readClaim(w, r); err != nil {
+		return none, err
+	}
+	body, err := p.ReadPayload(w, r)
+	if err != nil {
+		return none, err
+	}
+	source, c, err := s.readClaim(w, r) // a reload may have removed the secret while the body arrived
+	if err != nil {
+		return none, err
+	}
+	if err := c.verify(source, body); err != nil {
+		return none, err
+	}
+	publish := protocol.Publish{Event: source.event(&c, r.Header, body)}
+	if err := p.Admit(nil, &publish); err != nil {
+		return none, err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), storeTimeout) // a provider that hangs up may not retry
+	defer cancel()
+	result := p.Broker.PublishBatch(ctx, []protocol.Publish{publish})[0]
+	if result.Err == nil {
+		p.Published.Add(1)
+	} else if e := api.ErrorOf(result.Err); e.Code == protocol.StoreTimeout {
+		return none, protocol.OutcomeUnknown.Errorf("%s", e.Detail)
+	}
+	return result.Published, result.Err
+}
+
+// record counts a request, and logs the cause of a failure.
+func (s *Service) record(r *http.Request, duplicate bool, err error) {
+	o := Outcome{r.PathValue("name"), "failed"}
+	switch code := protocol.CodeOf(err); {
+	case err == nil && duplicate:
+		o.Result = "duplicate"
+	case err == nil:
+		o.Result = "stored"
+	case code == protocol.NoSuchSource:
+		o = Outcome{Result: string(code)}
+	case code == protocol.BadSignature:
+		o.Result = string(code)
+	case code == protocol.PayloadTooLarge:
+		o.Result = "too_large"
+	}
+	if s.count(o, time.Now()) && err != nil {
+		s.Log.Warn("inbound webhook rejected", "source", o.Source, "result", o.Result, "err", err)
+	}
+}
+
+// count reports whether the outcome is due for a log line.
+func (s *Service) count(o Outcome, now time.Time) (due bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.tallies[o]
+	if t == nil { // a reload has just removed the source
+		return false
+	}
+	t.count++
+	if due = now.Sub(t.logged) >= logPeriod; due {
+		t.logged = now
+	}
+	return due
+}
