@@ -18,7 +18,7 @@ type config struct {
 	node.Config
 	LogLevel string
 	pusher   pusherSources
-	sources  string // the file with the sources of inbound webhooks
+	sources  string            // the file with the sources of inbound webhooks
 	origins  map[string]string // by the setting's name; one that is not set has none
 
 	warnings       []string // a node logs them and starts; config check fails

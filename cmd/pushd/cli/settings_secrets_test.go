@@ -34,6 +34,10 @@ var secretForms = map[string][]secretForm{
 		{"f", map[string]string{"f": "- id: 1\n  key: k\n  secret: >-\n    %s\n"}},
 		{"f", map[string]string{"f": "- {id: 1, key: k, secret_file: s}", "s": "# production\n%s\n"}},
 	},
+	sourcesFileName: {
+		{"f", map[string]string{"f": "- name: s\n  scheme: github\n  topic: t\n  secrets:\n  - >-\n    %s\n"}},
+		{"f", map[string]string{"f": "- {name: s, scheme: standard, topic: t, secret_file: s}", "s": "# production\n%s\n"}},
+	},
 }
 
 // withoutSecret are the settings that sound as if they had one. A private key is PEM, which no placeholder is.

@@ -66,7 +66,7 @@ func TestErrorsAboutSourcesNameTheCauseButNoSecret(t *testing.T) {
 		"- {scheme: github}":                 "name: want",
 		with("scheme: " + sourceSecret):      "scheme: want one of github, hmac",
 		with("topic: a.*"):                   "topic: want",
-		with("topic: $webhooks"):             "topic: want",
+		with("topic: $webhook.x"):            "topic: want",
 		with("secret: x"):                    "did you mean secrets?",
 		with("secrets: []"):                  "want 1 to 4 secrets",
 		with("secrets: [a, b, c, d, e]"):     "want 1 to 4 secrets",
@@ -80,9 +80,9 @@ func TestErrorsAboutSourcesNameTheCauseButNoSecret(t *testing.T) {
 		with("scheme: hmac"):                 "header is missing",
 		with("keep_headers: [cookie]"):       "credentials",
 
-		with("scheme: hmac, header: X, encoding: base32"):       "want hex or base64",
-		with("scheme: token, header: X, keep_headers: [x]"):     "keep_headers: Authorization",
-		with("scheme: token, id_header: Authorization"):         "id_header: Authorization",
+		with("scheme: hmac, header: X, encoding: base32"):        "want hex or base64",
+		with("scheme: token, header: X, keep_headers: [x]"):      "keep_headers: Authorization",
+		with("scheme: token, id_header: Authorization"):          "id_header: Authorization",
 		with(`scheme: token, header: "X: ` + sourceSecret + `"`): "header: want the name",
 	} {
 		if _, err := sourcesIn(t, text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), sourceSecret[:8]) {

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
 	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cluster/placement"
+	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
 	"github.com/pushd/pushd/cmd/pushd/telemetry"
 	"github.com/pushd/pushd/edge"
 	"github.com/pushd/pushd/edge/pusher"

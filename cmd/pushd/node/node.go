@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/webhook"
@@ -22,6 +21,7 @@ import (
 	"github.com/pushd/pushd/cluster/presence"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/cmd/pushd/docs"
+	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
 	"github.com/pushd/pushd/cmd/pushd/presencelog"
 	"github.com/pushd/pushd/cmd/pushd/telemetry"
 	"github.com/pushd/pushd/edge"

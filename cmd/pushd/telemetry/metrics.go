@@ -13,10 +13,10 @@ import (
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/resource"
 
-	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cluster/presence"
+	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
 	"github.com/pushd/pushd/edge"
 	"github.com/pushd/pushd/edge/pusher"
 	"github.com/pushd/pushd/raftstore"
@@ -92,7 +92,7 @@ type Reading struct {
 	Revocations  int
 	Pusher       map[string]pusher.Stats // by app
 	Sources      map[inbound.Outcome]uint64
-	Certificates map[string]uint64       // seconds until they expire, by file
+	Certificates map[string]uint64 // seconds until they expire, by file
 }
 
 // Cluster has figures of the cluster as this node knows them without asking others.
