@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"time"
 
+	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/internal/replica"
@@ -24,7 +26,8 @@ type ConsumerQuery struct {
 	Ordered   bool     `json:"ordered,omitempty"` // keeps the order of each topic
 	Bounded   bool     `json:"bounded,omitempty"` // ends at the event that is the newest when it begins
 	Delete    bool     `json:"delete,omitempty"`
-	Also      []string `json:"also,omitempty"` // further consumers to count or delete; older nodes ignore them
+	Also      []string `json:"also,omitempty"`    // further consumers to count or delete; older nodes ignore them
+	Inspect   bool     `json:"inspect,omitempty"` // the leader confirms that it leads, and also reports leases and risks
 }
 
 // ConsumerInfo says what a consumer has left to do in a partition.
@@ -33,6 +36,11 @@ type ConsumerInfo struct {
 	Oldest int64  `json:"oldest"` // time of the oldest of them, in nanoseconds since 1970; 0: there is none
 	// Partitions is a lower bound of the partition count. A change has not reached the children that it includes.
 	Partitions int `json:"partitions,omitempty"`
+
+	// These are reported only for [ConsumerQuery.Inspect].
+	Leased   int    `json:"leased,omitempty"`
+	Retrying int    `json:"retrying,omitempty"` // events that await another attempt
+	Risk     string `json:"risk,omitempty"`     // a retention limit that the backlog approaches, in words
 }
 
 // Consumer sends a query to the partition's leader, on whatever node that is. It tries again after failures, so the
@@ -81,8 +89,10 @@ func (b *Broker) serveConsumer(ctx context.Context, req []byte) ([]byte, error) 
 		err = b.changeConsumers(ctx, q.Partition, changes)
 	case q.Begin:
 		err = b.beginConsumer(ctx, p, q)
+	case q.Inspect && b.CaughtUp(ctx, map[uint16]time.Time{q.Partition: time.Now()}) == nil:
+		err = ErrNotLeader
 	default:
-		info, err = consumerInfo(p, q)
+		info, err = consumerInfo(p, q, b.catalog.Load(), b.options.Now())
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +130,7 @@ func (b *Broker) changeConsumers(ctx context.Context, partition uint16, changes 
 }
 
 // consumerInfo returns nothing for a consumer that does not exist.
-func consumerInfo(p *replica.Replica, q ConsumerQuery) (info ConsumerInfo, err error) {
+func consumerInfo(p *replica.Replica, q ConsumerQuery, policies *catalog.Catalog, now time.Time) (info ConsumerInfo, err error) {
 	selectors, err := protocol.ParseSelectors(q.Topics)
 	if err != nil {
 		return info, err
@@ -133,6 +143,19 @@ func consumerInfo(p *replica.Replica, q ConsumerQuery) (info ConsumerInfo, err e
 		events, oldest := p.Lag(&c.State, selectors)
 		if info.Events += events; oldest != 0 && (info.Oldest == 0 || oldest < info.Oldest) {
 			info.Oldest = oldest
+		}
+		if !q.Inspect || events == 0 {
+			continue
+		}
+		if info.Risk == "" {
+			info.Risk = p.RetentionRisk(&c.State, selectors, policies)
+		}
+		for _, o := range c.State.Open {
+			if o.Tries > o.Attempts && o.Next > now.UnixMilli() {
+				info.Leased++
+			} else if o.Tries > 0 {
+				info.Retrying++
+			}
 		}
 	}
 	return info, nil

@@ -18,7 +18,7 @@ type Catalog struct {
 	Nodes      map[string]Node   `json:"Nodes"`             // by id
 	Policies   []protocol.Policy `json:"Policies"`          // most specific first
 	Removed    []string          `json:"Removed,omitempty"` // ids that never come back, oldest first
-	Webhooks   []*Webhook        `json:"Webhooks"`          // by id
+	Webhooks   []*Webhook        `json:"Webhooks"`          // by id; includes consumers
 	WebhookKey string            `json:"WebhookKey"`        // fingerprint of the key that seals their secrets; "" before the first
 
 	Splits  []Split `json:"Splits,omitempty"`  // of the partitions added since bootstrap, in order

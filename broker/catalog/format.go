@@ -10,10 +10,13 @@ import (
 
 // formatVersion is the newest version of log entries and snapshots. JSON without a version is version 1. The keys are pinned
 // by struct tags. A new command or field needs a new peer protocol version, because older nodes ignore it or stop.
-const formatVersion = 2
+const formatVersion = 3
 
 // version returns the version that an entry is written with. Entries of version 1 omit it.
 func (e *entry) version() int {
+	if e.PutWebhook != nil && e.PutWebhook.Webhook.isConsumer() {
+		return 3
+	}
 	if e.PutWebhook != nil && e.PutWebhook.Webhook.hasOwner() || e.BeginSplit != nil || e.Split != nil || e.EndSplit != nil || e.Revocations != nil {
 		return 2
 	}
@@ -22,6 +25,9 @@ func (e *entry) version() int {
 
 // version returns the oldest version that can hold the catalog.
 func (c *Catalog) version() int {
+	if consumers, _ := c.SplitWebhooks(); len(consumers) > 0 {
+		return 3
+	}
 	if slices.ContainsFunc(c.Webhooks, (*Webhook).hasOwner) || c.SplitTo > 0 || c.Revocations != nil {
 		return 2
 	}

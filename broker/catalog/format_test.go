@@ -51,7 +51,7 @@ func TestStoredLogsAndSnapshotsOpenWhole(t *testing.T) {
 }
 
 func TestTheCatalogStopsAtDataOfANewerVersion(t *testing.T) {
-	for _, text := range []string{`{"split":{}}`, `{"version":3}`, `{"put_node":{"ID":"1","Rack":"r"}}`, `{"Policies":[{"pattern":"a","hold":true}]}`} {
+	for _, text := range []string{`{"split":{}}`, `{"version":4}`, `{"put_node":{"ID":"1","Rack":"r"}}`, `{"Policies":[{"pattern":"a","hold":true}]}`} {
 		m := catalog.NewStateMachine()
 		applied, _ := m.Apply(1, []byte(text)).(error)
 		later, _ := m.Apply(2, []byte(storedLog[0])).(error)

@@ -6,7 +6,8 @@ const (
 	maxPolicies      = 10_000
 	maxSnapshotBytes = 1 << 30 // of the catalog
 	maxNodes         = 10_000
-	maxRemoved       = 1024   // removed nodes that are remembered
+	maxRemoved       = 1024 // removed nodes that are remembered
+	maxConsumers     = 10_000
 	maxWebhooks      = 20_000 // each may have a second consumer, which replays old events
 )
 

@@ -21,6 +21,8 @@ type Webhook struct {
 	Paused   bool                 `json:"Paused"`
 	Disabled string               `json:"Disabled"` // why it is disabled; "" if it is not
 	MaxRate  float64              `json:"MaxRate"`  // events per second that the endpoint's handshake allowed; 0: no limit
+
+	Pull *Pull `json:"Pull,omitempty"` // set if it is a consumer
 }
 
 // SealedSecret is a signing secret, encrypted with the cluster's webhook key.
@@ -99,7 +101,10 @@ func (w *Webhook) hasOwner() bool { return w != nil && w.Spec.Owner != "" }
 
 // CheckWebhookLimits returns a [protocol.Conflict] if storing w would exceed the limit of the cluster or of its owner.
 func (c *Catalog) CheckWebhookLimits(w *Webhook) error {
-	if c.Webhook(w.ID) == nil && len(c.Webhooks) >= maxWebhooks {
+	if w.isConsumer() {
+		return c.checkConsumer(w)
+	}
+	if _, webhooks := c.SplitWebhooks(); c.Webhook(w.ID) == nil && len(webhooks) >= maxWebhooks {
 		return protocol.Conflict.Errorf("the limit of %d webhooks is reached", maxWebhooks)
 	}
 	if !w.hasOwner() {

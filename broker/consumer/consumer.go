@@ -19,16 +19,20 @@ type Consumer struct {
 }
 
 // State is a consumer's progress in one partition. The consumer has finished all events up to Floor, except those in
-// Open. The state is replicated as a whole, so that applying it twice does no harm.
+// Open. Applying a state twice does no harm.
 type State struct {
 	Floor   uint64
 	Until   uint64      // position at which the consumer ends; 0: never
 	Hold    int64       // no deliveries before this time, at the request of the endpoint; milliseconds since 1970
 	Failing int64       // milliseconds since 1970; every attempt since then has failed; 0: the endpoint works
 	Open    []OpenEvent // by position
+
+	Gaps    []protocol.Gap // that no pull has reported yet
+	Partial bool           // Open lists only what has changed since the previous state; never set in a state that was read
 }
 
-// OpenEvent is an event at or before the floor that the consumer has not finished.
+// OpenEvent is an event at or before the floor that the consumer has not finished. If workers pull the events, First
+// identifies the latest lease, and more Tries than Attempts mean that it lasts until Next.
 type OpenEvent struct {
 	Position uint64
 	Topic    string // if set, all later events of the topic up to the floor are open, too
@@ -36,6 +40,7 @@ type OpenEvent struct {
 	First    int64  // milliseconds since 1970 of the first of them; 0: none
 	Next     int64  // milliseconds since 1970 when to try again
 	Tries    uint64 // all attempts, those under way included; at least Attempts
+	Finished bool   // in a partial state: the event is no longer open
 }
 
 // GoBack returns the state of a consumer that goes back to a start. What it had not finished stays open, even if the start
@@ -65,6 +70,7 @@ func (s State) GoBack(start State) State {
 
 const (
 	MaxOpenEvents    = 2048   // events at or before its floor that a consumer may have open in one partition
+	MaxGaps          = 512    // of one state
 	MaxChanges       = 1024   // changes of consumers in one log entry
 	maxConsumers     = 40_000 // of one partition
 	maxIDBytes       = 255
@@ -75,6 +81,13 @@ const (
 const (
 	openTopic = 1 << iota // a topic follows
 	openTried             // attempts, times and tries follow
+	openFinished
+)
+
+// Sections that may follow the open events, since peer protocol 8.
+const (
+	sectionGaps  = 1
+	sectionPatch = 2 // a later, partial state
 )
 
 // statusBits is how far the encoded number of tries is shifted. Nodes of older releases store an HTTP status in the
@@ -89,11 +102,17 @@ func AppendState(dst []byte, s *State) []byte {
 		dst = appendOpenEvent(dst, &s.Open[i], last)
 		last = s.Open[i].Position
 	}
+	if len(s.Gaps) > 0 {
+		dst = binary.AppendUvarint(append(dst, sectionGaps), uint64(len(s.Gaps)))
+	}
+	for _, g := range s.Gaps {
+		dst = wire.AppendBytes(wire.AppendUvarints(wire.AppendBytes(dst, g.Topic), g.Epoch, g.From, g.To), g.Reason)
+	}
 	return dst
 }
 
 func appendOpenEvent(dst []byte, o *OpenEvent, last uint64) []byte {
-	dst = binary.AppendUvarint(append(dst, openTopic*wire.Bit(o.Topic != "")|openTried*wire.Bit(o.Tries > 0)), o.Position-last)
+	dst = binary.AppendUvarint(append(dst, openTopic*wire.Bit(o.Topic != "")|openTried*wire.Bit(o.Tries > 0)|openFinished*wire.Bit(o.Finished)), o.Position-last)
 	if o.Topic != "" {
 		dst = wire.AppendBytes(dst, o.Topic)
 	}
@@ -103,14 +122,37 @@ func appendOpenEvent(dst []byte, o *OpenEvent, last uint64) []byte {
 	return dst
 }
 
-// ReadState reads the binary form. b must contain nothing else.
+// ReadState reads the binary form, and applies the patches that follow it. b must contain nothing else.
 func ReadState(b []byte) (s State, err error) {
 	r := wire.NewBinaryReader(b)
+	s, err = readState(r)
+	versions := s.Open
+	for err == nil && len(r.Rest()) > 0 {
+		if r.Byte() != sectionPatch {
+			return s, wire.ErrBinary
+		}
+		s, err = readState(r)
+		versions = append(versions, s.Open...)
+	}
+	slices.SortStableFunc(versions, func(a, b OpenEvent) int { return cmp.Compare(a.Position, b.Position) })
+	s.Open = versions[:0]
+	for i, o := range versions {
+		if latest := i+1 == len(versions) || versions[i+1].Position != o.Position; latest && !o.Finished {
+			s.Open = append(s.Open, o)
+		}
+	}
+	if len(s.Open) == 0 {
+		s.Open = nil
+	}
+	return s, err
+}
+
+func readState(r *wire.BinaryReader) (s State, err error) {
 	s.Floor, s.Until, s.Hold, s.Failing = r.Uvarint(), r.Uvarint(), int64(r.Uvarint()), int64(r.Uvarint())
 	last := uint64(0)
 	for range r.Count(MaxOpenEvents, 2) {
 		flags := r.Byte()
-		o := OpenEvent{Position: last + r.Uvarint()}
+		o := OpenEvent{Position: last + r.Uvarint(), Finished: flags&openFinished != 0}
 		if o.Position <= last {
 			return s, wire.ErrBinary
 		}
@@ -124,8 +166,11 @@ func ReadState(b []byte) (s State, err error) {
 		s.Open = append(s.Open, o)
 		last = o.Position
 	}
-	if r.Err() == nil && len(r.Rest()) > 0 {
-		return s, wire.ErrBinary
+	if rest := r.Rest(); len(rest) > 0 && rest[0] == sectionGaps {
+		r.Byte()
+		for range r.Count(MaxGaps, 5) {
+			s.Gaps = append(s.Gaps, protocol.Gap{Topic: r.Text(protocol.MaxTopicBytes), Epoch: r.Uvarint(), From: r.Uvarint(), To: r.Uvarint(), Reason: protocol.GapReason(r.Text(maxIDBytes))})
+		}
 	}
 	return s, r.Err()
 }
@@ -135,6 +180,15 @@ type Entry struct {
 	Epoch uint64
 	Made  int64
 	State []byte
+}
+
+// patch appends a partial state, so that its cost does not depend on the number of open events. The leader sends a whole
+// state from time to time.
+func (e *Entry) patch(partial []byte) {
+	if e.State = append(append(e.State, sectionPatch), partial...); len(e.State) > maxConsumerState {
+		merged, _ := ReadState(e.State) // Apply has checked each part
+		e.State = AppendState(nil, &merged)
+	}
 }
 
 // Change is one change in a consumers command.
@@ -151,6 +205,7 @@ const (
 	Put      ChangeKind = 1 // create it, or start over in a higher epoch
 	Progress ChangeKind = 2 // replace its state, in the same epoch only
 	Delete   ChangeKind = 3
+	Patch    ChangeKind = 4 // apply a partial state, in the same epoch only; since peer protocol 8
 )
 
 func ReadConsumerChanges(r *wire.BinaryReader) []Change {
@@ -176,6 +231,8 @@ func (cs Set) Apply(changes []Change, now int64) (refused error) {
 			delete(cs, change.ID)
 		case change.Kind == Progress && c != nil && c.Epoch == change.Epoch:
 			c.State = slices.Clone(change.State)
+		case change.Kind == Patch && c != nil && c.Epoch == change.Epoch:
+			c.patch(change.State)
 		case change.Kind == Put && c == nil && len(cs) >= maxConsumers:
 			refused = protocol.Conflict.Errorf("the partition has reached its limit of %d consumers", maxConsumers)
 		case change.Kind == Put && (c == nil || c.Epoch < change.Epoch):

@@ -24,10 +24,11 @@ const (
 	Splits                           // partition splits
 	Moments                          // removals and starts are ordered by the log, not by clocks
 	PackedCursors                    // cursors of version 5
+	Consumers                        // consumers, their leases, and redelivery
 )
 
 // Newest is the peer protocol version of this build.
-const Newest = 7
+const Newest = 8
 
 var since = [...]uint8{
 	CheckedFrames:   2,
@@ -53,6 +54,8 @@ var since = [...]uint8{
 
 	Moments:       7,
 	PackedCursors: 7,
+
+	Consumers: 8,
 }
 
 // In reports whether a peer protocol version has the feature.

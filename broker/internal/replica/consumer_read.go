@@ -195,6 +195,9 @@ func (p *Replica) ProgressOf(list []consumer.Consumer) []consumer.Change {
 	defer p.mu.RUnlock()
 	for i := range list {
 		changes[i] = consumer.Change{Kind: consumer.Progress, ID: list[i].ID, Epoch: list[i].Epoch, State: p.encodeProgress(list[i].State)}
+		if list[i].State.Partial {
+			changes[i].Kind = consumer.Patch
+		}
 	}
 	return changes
 }

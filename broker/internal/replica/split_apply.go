@@ -76,6 +76,9 @@ func (p *Replica) dropForeign() {
 func (p *Replica) encodeProgress(state consumer.State) []byte {
 	if shared := p.lineage.Load().shared; len(state.Open) > 0 && state.Open[0].Position <= shared {
 		state.Open = slices.DeleteFunc(slices.Clone(state.Open), func(o consumer.OpenEvent) bool {
+			if o.Finished {
+				return false
+			}
 			if o.Topic != "" {
 				return !p.Shard().Owns(o.Topic)
 			}

@@ -1,0 +1,45 @@
+package catalog
+
+import (
+	"sort"
+
+	"github.com/pushd/pushd/protocol"
+)
+
+// Pull makes a [Webhook] a consumer: it has no URL, and workers pull its events.
+type Pull struct {
+	Name  string `json:"Name"`
+	Lease string `json:"Lease"` // a Go duration
+	Key   []byte `json:"Key"`   // signs receipts
+}
+
+// ConsumerID returns the id of a consumer. The nonce distinguishes it from earlier ones of the same name. Ids sort like
+// names, and before the id of any webhook.
+func ConsumerID(name, nonce string) string { return "c:" + name + "#" + nonce }
+
+func (w *Webhook) isConsumer() bool { return w != nil && w.Pull != nil }
+
+// SplitWebhooks divides [Catalog.Webhooks] into consumers, by name, and actual webhooks, by id.
+func (c *Catalog) SplitWebhooks() (consumers, webhooks []*Webhook) {
+	i := sort.Search(len(c.Webhooks), func(i int) bool { return !c.Webhooks[i].isConsumer() })
+	return c.Webhooks[:i], c.Webhooks[i:]
+}
+
+// Consumer returns the consumer with a name, nil if there is none.
+func (c *Catalog) Consumer(name string) *Webhook {
+	if i, _ := c.findWebhook(ConsumerID(name, "")); i < len(c.Webhooks) && c.Webhooks[i].isConsumer() && c.Webhooks[i].Pull.Name == name {
+		return c.Webhooks[i]
+	}
+	return nil
+}
+
+func (c *Catalog) checkConsumer(w *Webhook) error {
+	consumers, _ := c.SplitWebhooks()
+	switch same := c.Consumer(w.Pull.Name); {
+	case same != nil && same.ID != w.ID:
+		return protocol.Conflict.Errorf("consumer %s was modified concurrently; retry", w.Pull.Name)
+	case same == nil && len(consumers) >= maxConsumers:
+		return protocol.Conflict.Errorf("the limit of %d consumers is reached; delete one first", maxConsumers)
+	}
+	return nil
+}

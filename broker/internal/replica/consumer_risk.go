@@ -1,0 +1,66 @@
+package replica
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+)
+
+// RetentionRisk describes a retention limit that a consumer's backlog approaches, and returns "" if there is none.
+func (p *Replica) RetentionRisk(s *consumer.State, selectors []protocol.Selector, policies *catalog.Catalog) (risk string) {
+	open := p.oldestOpen(s)
+	p.eachRetaining(selectors, func(t *topics.Topic) {
+		after := s.Floor
+		if position, ok := open[t.Name]; ok {
+			after = position - 1
+		}
+		if after = max(after, t.RetainedAfter()); risk != "" || !t.Exists() || t.Events() == 0 || t.LastPosition <= after {
+			return
+		}
+		if oldest := p.nextPosition(t, after); oldest != 0 && (s.Until == 0 || oldest <= s.Until) {
+			risk = p.riskOf(t, oldest, policies.LimitsOf(t.Name))
+		}
+	})
+	return risk
+}
+
+// oldestOpen returns the position of each topic's oldest open event.
+func (p *Replica) oldestOpen(s *consumer.State) map[string]uint64 {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	oldest := map[string]uint64{}
+	for _, o := range s.Open {
+		if seg, i, ok := p.findRecord(o.Position); ok && o.Topic == "" {
+			if t := p.topics.Of(seg.Index, i); t != nil && t.Retains(o.Position) {
+				o.Topic = t.Name
+			}
+		}
+		if oldest[o.Topic] == 0 {
+			oldest[o.Topic] = o.Position
+		}
+	}
+	return oldest
+}
+
+// riskOf describes the limit that will soon remove an event. Later events count even if they are finished. The warning
+// by age comes earlier, because dead-lettering begins at three quarters of it. p.mu is held.
+func (p *Replica) riskOf(t *topics.Topic, position uint64, limits catalog.Limits) string {
+	if s, i, ok := p.findRecord(position); ok && limits.Age > 0 && p.now().Sub(time.Unix(0, s.Time(i))) >= limits.Age/2 {
+		return fmt.Sprintf("the oldest unfinished event of %s has reached half of the topic's max_age (%v)", t.Name, limits.Age)
+	}
+	near := func(n, limit uint64) bool { return limit > 0 && n >= limit-limit/4 }
+	if !near(t.Events(), limits.Events) && !near(t.Bytes, limits.Bytes) {
+		return ""
+	}
+	switch events := p.countRecords(t, position-1, t.LastPosition); {
+	case near(events, limits.Events):
+		return fmt.Sprintf("the backlog of %s spans %d events, and the topic's max_events is %d", t.Name, events, limits.Events)
+	case near(t.Bytes/t.Events()*events, limits.Bytes):
+		return fmt.Sprintf("the backlog of %s spans about %d bytes, and the topic's max_bytes is %d", t.Name, t.Bytes/t.Events()*events, limits.Bytes)
+	}
+	return ""
+}
