@@ -11,7 +11,9 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
@@ -39,7 +41,7 @@ func (c *Client) retry(ctx context.Context, r request) ([]byte, error) {
 		if err == nil || final(err) || r.once && !unserved(err) {
 			return body, err
 		}
-		if last == nil || (ctx.Err() == nil || r.method != http.MethodGet) && r.saysMore(err, last) {
+		if last == nil || (ctx.Err() == nil || r.method != http.MethodGet && mayHaveActed(err)) && r.saysMore(err, last) {
 			last = err
 		}
 		c.leave(server)
@@ -97,7 +99,10 @@ func (r *request) saysMore(err, before error) bool {
 func (c *Client) ask(ctx context.Context, limit time.Duration, server string, r request) ([]byte, error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	resp, _, err := c.send(limited, server, r)
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	late := ctx.Err() != nil // says nothing about the server
+	resp, _, err := c.send(httptrace.WithClientTrace(limited, trace), server, r)
 	var body []byte
 	if err == nil {
 		defer func() { _ = resp.Body.Close() }()
@@ -111,6 +116,10 @@ func (c *Client) ask(ctx context.Context, limit time.Duration, server string, r 
 		return body, nil
 	case errors.Is(err, ErrNoToken):
 		return nil, err
+	case !connected.Load() && (late || errors.Is(ctx.Err(), context.Canceled)):
+		return nil, fmt.Errorf("%s: %w", server, unsent(ctx.Err()))
+	case !connected.Load():
+		return nil, fmt.Errorf("%w: %s: %w", ErrUnreachable, server, unsent(err))
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("%s did not respond: %w", server, ctx.Err())
 	case limited.Err() != nil:
@@ -118,6 +127,14 @@ func (c *Client) ask(ctx context.Context, limit time.Duration, server string, r 
 		return nil, &silentServer{server, err}
 	}
 	return nil, fmt.Errorf("%w: %s: %w", ErrUnreachable, server, err)
+}
+
+// unsent marks the error of an attempt that never had a connection, for [unserved].
+func unsent(err error) error {
+	if unserved(err) {
+		return err
+	}
+	return &net.OpError{Op: "dial", Net: "tcp", Err: err}
 }
 
 // attribute names the server in an error that speaks of "this node", if there are several.

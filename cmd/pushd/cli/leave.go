@@ -38,7 +38,7 @@ func leave(c *cli.Context, cl *client.Client, p *printer) error {
 		case <-tick.C:
 		}
 		_, err := cl.Admin().Cluster(ctx)
-		left = errors.Is(err, client.ErrUnreachable)
+		left = errors.Is(err, client.ErrUnreachable) && ctx.Err() == nil
 	}
 	if p.format != "table" {
 		return p.json(map[string]bool{"left": true})

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -164,9 +165,10 @@ func explain(err error) string {
 	if protocol.CodeOf(err).Status() == http.StatusUnauthorized {
 		text += "\nPass a token or an API key with --token-file or PUSHD_TOKEN; pushctl token creates them."
 	}
+	op, _ := errors.AsType[*net.OpError](err)
 	switch {
 	case !errors.Is(err, client.ErrUnreachable):
-	case errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded) && (op == nil || op.Op != "dial"):
 		text += "\n'pushctl cluster status' shows whether enough nodes are up. An event may have been stored."
 	default:
 		text += "\nIs it running? Start one with 'pushctl dev', or select another with --server or PUSHD_SERVER."
