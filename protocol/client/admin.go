@@ -10,7 +10,7 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// Admin administers a cluster: its topics, policies, webhooks, nodes and snapshots.
+// Admin administers a cluster: its topics, policies, webhooks, consumers, nodes and snapshots.
 // Its calls need the rights that the API asks for, such as admin of $cluster.
 type Admin struct{ client *Client }
 

@@ -32,6 +32,9 @@
 //
 // # Backends
 //
+// [Client.Consume] runs a worker: the workers of a consumer share its events, and pushd
+// stores their progress. [Admin.PutConsumer] creates one.
+//
 // [CreateToken] signs a token for a user, and [VerifyWebhook] checks a webhook's request.
 //
 // # Errors

@@ -31,6 +31,8 @@ const (
 	longestDrain      = 10 * time.Second       // that a draining server may ask for
 	longestClimb      = 10 * time.Minute       // between tries of better transports
 
+	pullGrace = 200 * time.Millisecond // for a worker's last pull to return
+
 	dialTimeout   = 2 * time.Second
 	idleTimeout   = 30 * time.Second // of an HTTP connection
 	idlePerServer = 64               // HTTP connections kept

@@ -25,7 +25,8 @@ type request struct {
 	method, path string
 	header       http.Header
 	body         []byte
-	once         bool // no two servers may act on it
+	once         bool          // no two servers may act on it
+	wait         time.Duration // how long a server may hold back its response
 }
 
 // retry sends a request until a server takes it or refuses it for good, or ctx
@@ -37,7 +38,7 @@ func (c *Client) retry(ctx context.Context, r request) ([]byte, error) {
 	var last error
 	for failures := 0; ; {
 		server := c.Server()
-		body, err := c.askRenewing(ctx, c.timeout(failures)+time.Duration(len(r.body))*timePerByte, server, r)
+		body, err := c.askRenewing(ctx, c.timeout(failures)+r.wait+time.Duration(len(r.body))*timePerByte, server, r)
 		if err == nil || final(err) || r.once && !unserved(err) {
 			return body, err
 		}

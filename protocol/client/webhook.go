@@ -91,6 +91,11 @@ func (a *Admin) ReplayWebhook(ctx context.Context, id, after string) (protocol.W
 	return sendJSON[protocol.Webhook](ctx, a.client, http.MethodPost, webhookPath(id, "/replay"), protocol.WebhookReplay{After: after})
 }
 
+// RedeliverWebhook delivers the dead letters after a start position again. "" means all that have not succeeded since.
+func (a *Admin) RedeliverWebhook(ctx context.Context, id, after string) (protocol.Webhook, error) {
+	return sendJSON[protocol.Webhook](ctx, a.client, http.MethodPost, webhookPath(id, "/dead-letters/redeliver"), protocol.Redelivery{After: after})
+}
+
 // RotateWebhookSecret gives a webhook another secret. For a day, the old one signs
 // as well. "" lets the server choose.
 func (a *Admin) RotateWebhookSecret(ctx context.Context, id, secret string) (protocol.Webhook, error) {

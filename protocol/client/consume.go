@@ -1,0 +1,161 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/pushd/pushd/protocol"
+)
+
+// A [Handler] can return or wrap these errors to choose what happens to its event.
+var (
+	ErrDeadLetter = errors.New("the event cannot be processed") // it becomes a dead letter, without further attempts
+	ErrRelease    = errors.New("the event was not processed")   // it is free at once, and the attempt does not count
+)
+
+// Handler processes one event. nil acknowledges it; after an error or a panic it is retried with backoff.
+// ctx is canceled only if the lease is lost, because another worker may then have the event.
+type Handler func(ctx context.Context, d LeasedEvent) error
+
+// ConsumeOptions configure [Client.Consume]. The callbacks are called one at a time.
+type ConsumeOptions struct {
+	Concurrency int                // handlers that run at once; 0 means 1
+	Lease       time.Duration      // how long a crashed worker keeps its events, 1 s to 12 h; 0 means the consumer's
+	OnGap       func(protocol.Gap) // events were removed before a worker received them; nil logs a warning with [slog]
+	OnError     func(error)        // a failure after which the worker continues, including a handler's; nil logs a warning
+}
+
+// Consume runs handler for the events of a consumer, which it shares with the consumer's other
+// workers. It pulls only as many events as there are free handlers, extends their leases, and
+// retries temporary failures on any server. An event can be delivered more than once.
+//
+// It stops when ctx ends, or at a permanent error such as [protocol.NoSuchConsumer]. It then
+// releases the events that it has not started, and waits for the running handlers. After ctx
+// has ended it returns nil, unless their results could not be stored.
+func (c *Client) Consume(ctx context.Context, name string, handler Handler, o ConsumeOptions) error {
+	if err := protocol.CheckConsumerName(name); err != nil {
+		return err
+	}
+	if handler == nil || o.Concurrency < 0 {
+		return protocol.BadRequest.Errorf("consume needs a handler and a concurrency that is not negative")
+	}
+	w := &worker{client: c.pinned(), name: name, handler: handler, options: o, stop: ctx.Done(), busy: make(chan struct{}, cmp.Or(o.Concurrency, 1))}
+	detached := context.WithoutCancel(ctx)
+	defer w.startSettling(detached)()
+
+	// A canceled pull may have leased events already, and nobody could release those. So it gets time to return.
+	pulling, cancel := context.WithCancel(detached)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { sleep(pulling, pullGrace); cancel() })()
+
+	var handlers sync.WaitGroup
+	err := w.run(ctx, pulling, func(d LeasedEvent) { handlers.Go(func() { w.process(detached, d) }) })
+	handlers.Wait()
+	return cmp.Or(err, w.unsettled)
+}
+
+// worker is one call of Consume.
+type worker struct {
+	client  *Client
+	name    string
+	handler Handler
+	options ConsumeOptions
+	stop    <-chan struct{}
+	busy    chan struct{} // one element per event that is requested, running or being settled
+
+	ack, nack, dead, release, extend settleQueue
+
+	mu        sync.Mutex // serializes the callbacks, and guards unsettled
+	unsettled error      // a result that could not be stored while stopping
+}
+
+// run pulls until ctx ends or an error is permanent.
+func (w *worker) run(ctx, pulling context.Context, start func(LeasedEvent)) error {
+	c, began := w.client, time.Now()
+	var wait time.Duration // 0 until a server has responded, so that a silent one is left soon
+	for failures, worked := 0, false; ; {
+		free := w.reserve(ctx)
+		if free == 0 {
+			return nil
+		}
+		server, asked := c.Server(), time.Now()
+		pulled, err := readPulled(c.askRenewing(pulling, c.timeout(failures)+wait, server, pullRequest(w.name, PullOptions{free, wait, w.options.Lease})))
+		if len(pulled.Events) > free {
+			return fmt.Errorf("the server returned %d events instead of at most %d", len(pulled.Events), free)
+		}
+		for range free - len(pulled.Events) {
+			<-w.busy
+		}
+		for _, gap := range pulled.Gaps {
+			w.reportGap(gap)
+		}
+		for _, d := range pulled.Events {
+			start(d)
+		}
+		switch {
+		case err == nil:
+			if wait > 0 && len(pulled.Events) == 0 { // a draining server does not wait
+				sleep(ctx, firstPause-time.Since(asked))
+			}
+			failures, worked, wait = 0, true, min(c.options.PingInterval, longestPoll)
+		case ctx.Err() != nil:
+			return nil
+		case final(err) && !(worked && fromProxy(err)), c.gaveUp(began, failures+1):
+			return err
+		default:
+			w.report(fmt.Errorf("pull: %w", err))
+			c.leave(server)
+			failures, wait = failures+1, 0
+			sleep(ctx, c.backoff(failures, err))
+		}
+	}
+}
+
+// reserve waits for a free handler, and takes as many as one pull can fill. It returns 0 when ctx has ended.
+func (w *worker) reserve(ctx context.Context) (n int) {
+	select {
+	case w.busy <- struct{}{}:
+	case <-ctx.Done():
+	}
+	if ctx.Err() != nil {
+		return 0
+	}
+	for n = 1; n < protocol.MaxPullEvents && len(w.busy) < cap(w.busy); n++ {
+		w.busy <- struct{}{} // cannot block: there is no other sender
+	}
+	return n
+}
+
+func (w *worker) stopping() bool {
+	select {
+	case <-w.stop:
+		return true
+	default:
+		return false
+	}
+}
+
+func (w *worker) report(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.options.OnError == nil {
+		slog.Warn("pushd worker error", "consumer", w.name, "err", err)
+		return
+	}
+	w.options.OnError(err)
+}
+
+func (w *worker) reportGap(gap protocol.Gap) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.options.OnGap == nil {
+		slog.Warn("pushd worker missed events", "consumer", w.name, "err", &GapError{gap})
+		return
+	}
+	w.options.OnGap(gap)
+}
