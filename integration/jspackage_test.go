@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const maxClientBytes = 14500 // of the JavaScript client, minified and compressed
+const maxClientBytes = 14566 // of the JavaScript client without the lazily imported worker, minified and compressed
 
 // TestTheNpmPackageWorks installs the client as npm packs it, and uses it in
 // Node, from TypeScript, and in the examples.
@@ -39,16 +39,20 @@ client.subscribe<{ n: number }>("a", { onEvent: (e) => e.data.m });
 for await (const event of client.subscribe<{ n: number }>("a")) console.log(event.data.m);
 // @ts-expect-error: nor in a page
 (await client.history<{ n: number }>("a")).events[0].data.m;
+// @ts-expect-error: nor for a worker
+await client.consume<{ n: number }>("a", (e, { signal }) => signal.aborted || e.attempt + e.data.m, { concurrency: 2 }).close();
 const token: string = createToken({ secret: "s", sub: "ann", cap: ["a=sub"] });
 const resumed: ReadableStream<string> | null | undefined = await createResumableStreamContext({ client }).resumeExistingStream(token);
 const count: number | undefined = new LiveState(client, "a", { load: async () => 1, reduce: (n) => n + 1 }).snapshot.state;
 `)
 	must(t, project, bin("tsc"), "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext", "--lib", "es2022,dom", "--types", "", "use.mts")
-	writeFile(t, filepath.Join(project, "use.mjs"), `import { Client } from "@pushd/client"; console.log(typeof new Client({ url: "http://a" }).publish);`)
+	writeFile(t, filepath.Join(project, "use.mjs"), `import { Client } from "@pushd/client"; const client = new Client({ url: "http://a" });
+await client.consume("a", () => {}).close();
+console.log(typeof client.publish);`)
 	if got := strings.TrimSpace(must(t, project, "node", "use.mjs")); got != "function" {
 		t.Errorf("node got %q, want a function", got)
 	}
-	small := must(t, project, bin("esbuild"), "--bundle", "--minify", "--format=esm", "--log-level=error", "node_modules/@pushd/client/pushd.js")
+	small := must(t, project, bin("esbuild"), "--bundle", "--minify", "--format=esm", "--log-level=error", "--external:./consume.js", "node_modules/@pushd/client/pushd.js")
 	var packed bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression)
 	_, _ = io.WriteString(w, small)

@@ -11,12 +11,13 @@ import (
 var modules embed.FS
 
 // Bundle returns the client as a single module. Each of its lines that names
-// another module is left out, and only what pushd.js exports is exported.
+// another module is left out, and only what pushd.js exports is exported. The
+// worker, which the package imports lazily, is included, so that a saved copy is complete.
 func Bundle() []byte {
 	var out []byte
 	for _, name := range []string{
 		"wire.js", "input.js", "deprecated.js", "filter.js", "tokens.js", "publication.js", "publisher.js",
-		"socket.js", "shared.js", "tab.js", "transports.js", "subscription.js", "pushd.js",
+		"socket.js", "shared.js", "tab.js", "transports.js", "subscription.js", "consume.js", "pushd.js",
 	} {
 		text, err := modules.ReadFile(name)
 		if err != nil {
@@ -32,5 +33,5 @@ func Bundle() []byte {
 			out = append(out, line...)
 		}
 	}
-	return out
+	return bytes.Replace(out, []byte(`import("./consume.js")`), []byte(`Promise.resolve({ ConsumerWorker })`), 1)
 }

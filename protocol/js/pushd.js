@@ -95,6 +95,26 @@
  * @property {number} [pollMs] pause between short polls; 2000 by default
  */
 
+/**
+ * @template [T=any]
+ * @typedef {PushdEvent<T> & {attempt: number, receipt: string, lease_ms: number}} LeasedEvent an event of a consumer; attempt counts from 1
+ */
+
+/**
+ * @template [T=any]
+ * @typedef {(event: LeasedEvent<T>, context: {signal: AbortSignal}) => unknown} Handler returning acknowledges the event. After a throw it is
+ *   retried with backoff, or dead-lettered at once if the error has deadLetter: true. signal aborts if the lease is lost
+ */
+
+/**
+ * @typedef {object} ConsumeOptions
+ * @property {number} [concurrency] handlers that run at once; 1 by default
+ * @property {number} [leaseMs] how long a crashed worker keeps its events; the consumer's lease by default
+ * @property {(gap: Gap) => any} [onGap] events were removed before a worker received them; console.warn by default
+ * @property {(error: any, event?: LeasedEvent) => any} [onError] a failure after which the worker continues; console.error by default
+ * @property {AbortSignal} [signal] stops the worker, as close() does
+ */
+
 import { sseBlocks } from "./deprecated.js";
 import { Filter } from "./filter.js";
 import { isAbsolute, nodeURL, startPosition } from "./input.js";
@@ -255,6 +275,18 @@ export class Client {
   }
 
   /**
+   * Runs handler for the events of a consumer, which it shares with the consumer's other workers. Leases are extended automatically.
+   * close() stops pulling and returns done, which resolves when the running handlers have finished, and rejects after a permanent error.
+   * @template [T=any] @param {string} name @param {Handler<T>} handler @param {ConsumeOptions} [options]
+   * @returns {{done: Promise<void>, close: () => Promise<void>}}
+   */
+  consume(name, handler, options) {
+    const { tokens } = this, stop = new AbortController();
+    const done = import("./consume.js").then((module) => new module.ConsumerWorker(this, tokens, name, handler, options).run(stop));
+    return { done, close: () => (stop.abort(), done) };
+  }
+
+  /**
    * Switches to a new token, from getToken unless one is given. Open subscriptions continue with its permissions and presence info.
    * @param {string} [token] @returns {Promise<void>}
    */
@@ -268,7 +300,7 @@ export class Client {
     for (const sub of this.subscriptions) if (!sub.socket) sub.reopen();
   }
 
-  /** Closes all subscriptions, and discards the token if there is a getToken. Earlier calls finish with the old token. */
+  /** Closes all subscriptions and workers, and discards the token if there is a getToken. Earlier calls finish with the old token. */
   close() {
     this.tokens.close();
     this.tokens = new Tokens(this, this.getToken ? "" : this.token);

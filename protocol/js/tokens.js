@@ -9,6 +9,7 @@ import { PushdError } from "./wire.js";
 export class Tokens {
   /** @type {Promise<string> | undefined} */
   fetching;
+  closing = new AbortController(); // stops this sign-in's workers
   doubted = false; // a node has rejected the last token in a WebSocket handshake
 
   /** @param {Client} client @param {string} token */
@@ -40,6 +41,7 @@ export class Tokens {
 
   /** Limits the wait for a pending getToken, and lets the next user's publishes pass those that depend on it. */
   close() {
+    this.closing.abort();
     if (!this.fetching) return;
     this.client.publisher.tails.clear();
     this.timer = setTimeout(() => this.stop?.(new Error("timed out")), this.client.options.timeoutMs);

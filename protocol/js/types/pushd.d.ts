@@ -251,6 +251,36 @@ export type SubscribeOptions<T = any> = {
      */
     pollMs?: number;
 };
+export type LeasedEvent<T = any> = PushdEvent<T> & {
+    attempt: number;
+    receipt: string;
+    lease_ms: number;
+};
+export type Handler<T = any> = (event: LeasedEvent<T>, context: {
+    signal: AbortSignal;
+}) => unknown;
+export type ConsumeOptions = {
+    /**
+     * handlers that run at once; 1 by default
+     */
+    concurrency?: number;
+    /**
+     * how long a crashed worker keeps its events; the consumer's lease by default
+     */
+    leaseMs?: number;
+    /**
+     * events were removed before a worker received them; console.warn by default
+     */
+    onGap?: (gap: Gap) => any;
+    /**
+     * a failure after which the worker continues; console.error by default
+     */
+    onError?: (error: any, event?: LeasedEvent) => any;
+    /**
+     * stops the worker, as close() does
+     */
+    signal?: AbortSignal;
+};
 /**
  * @template [T=any]
  * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, type?: string, content_type?: string,
@@ -334,6 +364,23 @@ export type SubscribeOptions<T = any> = {
  * @property {Transport} [via] only this transport; by default the best one that works
  * @property {number} [pollMs] pause between short polls; 2000 by default
  */
+/**
+ * @template [T=any]
+ * @typedef {PushdEvent<T> & {attempt: number, receipt: string, lease_ms: number}} LeasedEvent an event of a consumer; attempt counts from 1
+ */
+/**
+ * @template [T=any]
+ * @typedef {(event: LeasedEvent<T>, context: {signal: AbortSignal}) => unknown} Handler returning acknowledges the event. After a throw it is
+ *   retried with backoff, or dead-lettered at once if the error has deadLetter: true. signal aborts if the lease is lost
+ */
+/**
+ * @typedef {object} ConsumeOptions
+ * @property {number} [concurrency] handlers that run at once; 1 by default
+ * @property {number} [leaseMs] how long a crashed worker keeps its events; the consumer's lease by default
+ * @property {(gap: Gap) => any} [onGap] events were removed before a worker received them; console.warn by default
+ * @property {(error: any, event?: LeasedEvent) => any} [onError] a failure after which the worker continues; console.error by default
+ * @property {AbortSignal} [signal] stops the worker, as close() does
+ */
 import { sseBlocks } from "./deprecated.js";
 import { Members, Subscription } from "./subscription.js";
 import { PushdError, escapeSegment } from "./wire.js";
@@ -403,11 +450,21 @@ export declare class Client {
      */
     subscribe<T = any>(topics: string | string[], options?: SubscribeOptions<T>): Subscription<T>;
     /**
+     * Runs handler for the events of a consumer, which it shares with the consumer's other workers. Leases are extended automatically.
+     * close() stops pulling and returns done, which resolves when the running handlers have finished, and rejects after a permanent error.
+     * @template [T=any] @param {string} name @param {Handler<T>} handler @param {ConsumeOptions} [options]
+     * @returns {{done: Promise<void>, close: () => Promise<void>}}
+     */
+    consume<T = any>(name: string, handler: Handler<T>, options?: ConsumeOptions): {
+        done: Promise<void>;
+        close: () => Promise<void>;
+    };
+    /**
      * Switches to a new token, from getToken unless one is given. Open subscriptions continue with its permissions and presence info.
      * @param {string} [token] @returns {Promise<void>}
      */
     refreshToken(token?: string): Promise<void>;
-    /** Closes all subscriptions, and discards the token if there is a getToken. Earlier calls finish with the old token. */
+    /** Closes all subscriptions and workers, and discards the token if there is a getToken. Earlier calls finish with the old token. */
     close(): void;
     /**
      * Makes any request of the API, such as request("/v1/cluster"), and resolves when the answer is complete. An answer

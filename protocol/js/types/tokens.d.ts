@@ -11,6 +11,7 @@ export declare class Tokens {
     timer: number | undefined;
     /** @type {Promise<string> | undefined} */
     fetching: Promise<string> | undefined;
+    closing: AbortController;
     doubted: boolean;
     /** @param {Client} client @param {string} token */
     constructor(client: Client, token: string);
