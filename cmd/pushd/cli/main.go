@@ -99,7 +99,7 @@ func newApp(in io.Reader, out, talk io.Writer) *cli.App {
 		Commands: slices.Concat(
 			group("Get started", devCommand(), docsCommand(), completionCommand(), versionCommand(), manualCommand()),
 			group("Publish and subscribe", publishCommand(), subscribeCommand(), historyCommand(), endCommand(),
-				topicsCommand(), presenceCommand(), policiesCommand(), webhooksCommand(), relayCommand()),
+				topicsCommand(), presenceCommand(), policiesCommand(), webhooksCommand(), consumersCommand(), consumeCommand(), relayCommand()),
 			group("Run a cluster", agentCommand(), configCommand(), generateCommand(), clusterCommand(), membersCommand("nodes"), partitionsCommand(), snapshotCommand()),
 			group("Secure a cluster", tokenCommand(), keygenCommand(), keyringCommand(), tlsCommand()),
 			group("Troubleshoot", rejectionsCommand(), connectionsCommand(), checkCommand(), debugCommand(), benchCommand()),
@@ -190,7 +190,7 @@ func exitCode(err error) int {
 		return exitDisk
 	}
 	switch protocol.CodeOf(err) {
-	case protocol.NoSuchTopic, protocol.NoSuchRoute, protocol.NoSuchPolicy, protocol.NoSuchNode, protocol.NoSuchWebhook, protocol.NoSuchConnection:
+	case protocol.NoSuchTopic, protocol.NoSuchRoute, protocol.NoSuchPolicy, protocol.NoSuchNode, protocol.NoSuchWebhook, protocol.NoSuchConsumer, protocol.NoSuchConnection:
 		return exitNotFound
 	case protocol.Unauthorized, protocol.BadToken, protocol.TokenExpired, protocol.Forbidden, protocol.OriginNotAllowed, protocol.PresenceOff:
 		return exitDenied

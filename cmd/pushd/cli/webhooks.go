@@ -3,17 +3,20 @@ package cli
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
-	"github.com/pushd/pushd/protocol/wire"
 )
 
 func webhooksCommand() *cli.Command {
+	hooks := recipient[protocol.Webhook]{
+		noun: "webhook", argument: "ID", missing: "name the webhook by its id, such as wh_…; 'pushctl webhooks ls' lists them", print: printWebhook,
+		get: (*client.Admin).Webhook, delete: (*client.Admin).DeleteWebhook, readDead: (*client.Admin).WebhookDeadLetters,
+		replayAfter: (*client.Admin).ReplayWebhook, redeliverAfter: (*client.Admin).RedeliverWebhook,
+	}
 	return &cli.Command{
 		Name: "webhooks", Usage: "send events to HTTP endpoints: register, watch and control them",
 		Flags: listWebhookFlags(), Action: withClient(0, listWebhooks),
@@ -27,56 +30,32 @@ func webhooksCommand() *cli.Command {
 				),
 				Action: withClient(anyNumber, addWebhook),
 			},
-			webhookCommand("info", "show one webhook", nil, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
-				w, err := cl.Admin().Webhook(c.Context, id)
-				return printWebhook(p, w, err)
-			}),
-			webhookCommand("update", "change the settings that are given as flags", append(webhookFlags(),
+			hooks.info(),
+			hooks.command("update", "change the settings that are given as flags", append(webhookFlags(),
 				&cli.StringFlag{Name: "url", Usage: "send to `URL`"},
 				&cli.StringSliceFlag{Name: "topic", Usage: "`TOPIC` or pattern; repeatable or comma-separated"},
 			), updateWebhook),
-			webhookCommand("rm", "delete a webhook", nil, func(c *cli.Context, cl *client.Client, _ *printer, id string) error {
-				return cl.Admin().DeleteWebhook(c.Context, id)
-			}),
-			webhookCommand("pause", "pause deliveries; events wait", nil, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
+			hooks.rm(),
+			hooks.command("pause", "pause deliveries; events wait", nil, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
 				w, err := cl.Admin().PauseWebhook(c.Context, id)
 				return printWebhook(p, w, err)
 			}),
-			webhookCommand("resume", "resume a paused or disabled webhook, or restart its verification", nil, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
+			hooks.command("resume", "resume a paused or disabled webhook, or restart its verification", nil, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
 				w, err := cl.Admin().ResumeWebhook(c.Context, id)
 				return printWebhook(p, w, err)
 			}),
-			webhookCommand("test", "send a signed test request", nil, testWebhook),
-			webhookCommand("resend", "redeliver one event immediately", []cli.Flag{
+			hooks.command("test", "send a signed test request", nil, testWebhook),
+			hooks.command("resend", "redeliver one event immediately", []cli.Flag{
 				&cli.StringFlag{Name: "topic", Usage: "the event's `TOPIC`"},
 				&cli.Uint64Flag{Name: "offset", Usage: "the event's `OFFSET` in its topic"},
 			}, resendWebhook),
-			webhookCommand("attempts", "list recent delivery attempts", attemptFlags(), listAttempts),
-			deadLettersCommand(),
-			webhookCommand("replay", "redeliver the events after a start position", []cli.Flag{
-				&cli.StringFlag{Name: "after", Usage: "start `POSITION`: earliest, a cursor, -N, @time or @10m"},
-			}, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
-				w, err := cl.Admin().ReplayWebhook(c.Context, id, c.String("after"))
-				return printWebhook(p, w, err)
-			}),
-			webhookCommand("rotate-secret", "replace the secret; the old one stays valid for 24 hours", []cli.Flag{
+			hooks.command("attempts", "list recent delivery attempts", attemptFlags(), listAttempts),
+			hooks.deadLetters(), hooks.replay(), hooks.redeliver(),
+			hooks.command("rotate-secret", "replace the secret; the old one stays valid for 24 hours", []cli.Flag{
 				&cli.StringFlag{Name: "secret", Usage: "use `SECRET` (default: generated)"},
 			}, rotateWebhookSecret),
 			listenCommand(),
 		},
-	}
-}
-
-// webhookCommand is a command about one webhook.
-func webhookCommand(name, usageText string, flags []cli.Flag, do func(*cli.Context, *client.Client, *printer, string) error) *cli.Command {
-	return &cli.Command{
-		Name: name, Usage: usageText, ArgsUsage: "ID", Flags: append(clientFlags(), flags...),
-		Action: withClient(1, func(c *cli.Context, cl *client.Client, p *printer) error {
-			if !c.Args().Present() {
-				return &usage{"name the webhook by its id, such as wh_…; 'pushctl webhooks ls' lists them", helpFor(c)}
-			}
-			return do(c, cl, p, c.Args().First())
-		}),
 	}
 }
 
@@ -195,21 +174,14 @@ func listWebhooks(c *cli.Context, cl *client.Client, p *printer) error {
 	if err != nil {
 		return err
 	}
-	if all.Next != "" {
-		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: more results; continue with --after %s\n", all.Next)
-	}
+	reportMore(c, all.Next)
 	return list(p, all, all.Webhooks, []string{"ID", "STATE", "LAG", "OLDEST", "TOPICS", "URL"}, func(w protocol.Webhook) []string {
 		state := w.State
 		if state == protocol.WebhookActive && w.StateReason != "" {
 			state = "failing"
 		}
-		return []string{w.ID, state, fmt.Sprint(w.Lag.Events), oldest(w).String(), strings.Join(w.Topics, " "), w.URL}
+		return []string{w.ID, state, fmt.Sprint(w.Lag.Events), oldest(w.Lag).String(), strings.Join(w.Topics, " "), w.URL}
 	})
-}
-
-// oldest returns how long the webhook's oldest event has waited.
-func oldest(w protocol.Webhook) time.Duration {
-	return (time.Duration(w.Lag.OldestMS) * time.Millisecond).Round(time.Second)
 }
 
 // printWebhook shows one webhook: as a table, name and value a line, since it
@@ -229,7 +201,7 @@ func printWebhook(p *printer, w protocol.Webhook, err error) error {
 		{"types", strings.Join(w.Types, " ")},
 		{"state", w.State},
 		{"reason", w.StateReason},
-		{"lag", fmt.Sprintf("%d waiting, the oldest for %v", w.Lag.Events, oldest(w))},
+		{"lag", describeLag(w.Lag)},
 		{"last error", w.LastError},
 		{"verify", fmt.Sprint(w.Verify == nil || *w.Verify)},
 		{"ordering", w.Ordering},
@@ -241,10 +213,7 @@ func printWebhook(p *printer, w protocol.Webhook, err error) error {
 		{"public key", w.PublicKey},
 		{"secret", secret},
 	}
-	if p.format != "table" {
-		return p.json(w)
-	}
-	return list(p, nil, rows, []string{"FIELD", "VALUE"}, func(row [2]string) []string { return []string{row[0], orDash(row[1])} })
+	return printFields(p, w, rows)
 }
 
 func testWebhook(c *cli.Context, cl *client.Client, p *printer, id string) error {
@@ -295,26 +264,6 @@ func listAttempts(c *cli.Context, cl *client.Client, p *printer, id string) erro
 			a.Time.Format("15:04:05.000"), a.Topic, fmt.Sprint(a.Offset), fmt.Sprint(a.Attempt), statusOf(a.Status),
 			fmt.Sprint(a.DurationMS, " ms"), orDash(a.Error), orDash(excerpt(p, a.Response)),
 		}
-	})
-}
-
-func deadLettersCommand() *cli.Command {
-	return webhookCommand("dead-letters", "list the events that could not be delivered", []cli.Flag{
-		&cli.StringFlag{Name: "after", Usage: "start `POSITION`: earliest (default), a cursor, -N, @time or @10m"},
-		&cli.IntFlag{Name: "limit", Value: 100, Usage: "list at most `N` events"},
-	}, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
-		page, err := cl.Admin().WebhookDeadLetters(c.Context, id, c.String("after"), c.Int("limit"))
-		if err != nil {
-			return err
-		}
-		reportGaps(c, page.Gaps...)
-		if !page.UpToDate {
-			_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: more results; continue with --after %s\n", page.Cursor)
-		}
-		return list(p, page, page.Events, []string{"TIME", "TOPIC", "OFFSET", "REASON", "ERROR"}, func(e wire.Envelope) []string {
-			h := e.Headers
-			return []string{e.Time.Format(time.RFC3339), h["pushd-dead-topic"], h["pushd-dead-offset"], h["pushd-dead-reason"], orDash(h["pushd-dead-error"])}
-		})
 	})
 }
 

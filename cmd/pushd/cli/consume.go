@@ -1,0 +1,187 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"os/signal"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/client"
+)
+
+// killDelay is how long a command may outlive SIGTERM, or its children may keep its streams open.
+const killDelay = 5 * time.Second
+
+func consumeCommand() *cli.Command {
+	return &cli.Command{
+		Name: "consume", Usage: "work on a consumer's events: run a command for each, or print them",
+		UsageText: "pushctl consume NAME [--concurrency N] [-- COMMAND [ARGUMENT…]]",
+		Description: `The command gets the payload on standard input. Exit status 0 acknowledges the event; after any other it is retried with backoff.
+Its environment has PUSHD_EVENT_TOPIC, _OFFSET, _EPOCH, _ID, _TIME, _TYPE, _CONTENT_TYPE, _SENDER, _ATTEMPT and _HEADERS (JSON).
+The lease is extended while it runs. If the lease is lost, it gets SIGTERM.
+Without a command, each payload is printed, or its envelope with -o json or ndjson, and then acknowledged.
+SIGINT and SIGTERM wait for running commands and exit with 0. A second signal terminates the commands and releases their events.`,
+		Flags: append(clientFlags(),
+			&cli.IntFlag{Name: "concurrency", Value: 1, Usage: "handle at most `N` events at a time"},
+			&cli.DurationFlag{Name: "lease", Usage: "`TIME` until the events of a crashed worker are free again", DefaultText: "the consumer's"},
+			&cli.IntFlag{Name: "count", Usage: "exit after `N` events, whether they succeed or fail", DefaultText: "never"},
+			&cli.DurationFlag{Name: "timeout", Usage: "stop after this `TIME`", DefaultText: "never"},
+		),
+		Action: withClient(anyNumber, runConsume),
+	}
+}
+
+// errUnusable marks a failure that every further event would have too.
+var errUnusable = errors.New("stopped consuming")
+
+func runConsume(c *cli.Context, cl *client.Client, p *printer) error {
+	if err := checkConsume(c); err != nil {
+		return err
+	}
+	aborted, stopWatching := watchSignals()
+	defer stopWatching()
+	ctx, stop := withTimeout(c)
+	defer stop()
+	handle := printLeased(p)
+	if c.Args().Len() > 1 {
+		handle = func(ctx context.Context, d client.LeasedEvent) error { return runFor(ctx, aborted, c, d) }
+	}
+	var started atomic.Int64
+	var unusable atomic.Pointer[error]
+	count := int64(c.Int("count"))
+	err := cl.Consume(ctx, c.Args().First(), func(ctx context.Context, d client.LeasedEvent) error {
+		if n := started.Add(1); n == count {
+			stop()
+		} else if count > 0 && n > count {
+			return client.ErrRelease
+		}
+		err := handle(ctx, d)
+		if errors.Is(err, errUnusable) {
+			unusable.Store(&err)
+			stop()
+			return client.ErrRelease
+		}
+		return err
+	}, client.ConsumeOptions{
+		Concurrency: c.Int("concurrency"), Lease: c.Duration("lease"),
+		OnGap: func(gap protocol.Gap) { reportGaps(c, gap) }, OnError: func(err error) { warnf(c, "%v", err) },
+	})
+	switch {
+	case unusable.Load() != nil:
+		return *unusable.Load()
+	case err == nil && started.Load() < count && c.Context.Err() == nil:
+		return fmt.Errorf("%w after %v waiting for %d events", errTimedOut, c.Duration("timeout"), count)
+	}
+	return err
+}
+
+func checkConsume(c *cli.Context) error {
+	switch {
+	case !c.Args().Present():
+		return &usage{"name the consumer; 'pushctl consumers ls' lists them", helpFor(c)}
+	case c.Int("concurrency") < 1:
+		return &usage{"--concurrency must be at least 1", helpFor(c)}
+	case c.Args().Len() > 1:
+		if _, err := exec.LookPath(c.Args().Get(1)); err != nil {
+			return &usage{err.Error(), helpFor(c)}
+		}
+	}
+	return nil
+}
+
+// watchSignals returns a context that ends at the second SIGINT or SIGTERM. Until stop is
+// called, a write to a closed pipe returns an error instead of ending the process.
+func watchSignals() (aborted context.Context, stop func()) {
+	aborted, abort := context.WithCancel(context.Background())
+	stops, pipes := make(chan os.Signal, 2), make(chan os.Signal, 1)
+	signal.Notify(stops, os.Interrupt, syscall.SIGTERM)
+	signal.Notify(pipes, syscall.SIGPIPE)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for range 2 {
+			select {
+			case <-stops:
+			case <-aborted.Done():
+			}
+		}
+		signal.Stop(stops) // a third ends the process
+		abort()
+	})
+	return aborted, func() {
+		abort()
+		watcher.Wait()
+		signal.Stop(pipes)
+	}
+}
+
+// printLeased writes without a buffer, so that only printed events are acknowledged.
+func printLeased(p *printer) client.Handler {
+	var turn sync.Mutex
+	return func(_ context.Context, d client.LeasedEvent) (err error) {
+		turn.Lock()
+		defer turn.Unlock()
+		if p.format == "table" {
+			err = printEvent(p, &d.Event)
+		} else {
+			fields := envelope(&d.Event)
+			err = p.json(json.RawMessage(fmt.Appendf(fields[:len(fields)-1], `,"attempt":%d}`, d.Attempt)))
+		}
+		if err != nil {
+			return fmt.Errorf("%w: write standard output: %w", errUnusable, err)
+		}
+		return nil
+	}
+}
+
+// runFor runs the command for one event, until the lease is lost or aborted ends.
+func runFor(leased, aborted context.Context, c *cli.Context, d client.LeasedEvent) error {
+	ctx, cancel := context.WithCancel(leased)
+	defer cancel()
+	defer context.AfterFunc(aborted, cancel)()
+	words := c.Args().Tail()
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(d.Data), c.App.Writer, c.App.ErrWriter
+	cmd.Env = slices.Concat(os.Environ(), eventEnvironment(d))
+	// In its own process group, the command does not get the terminal's Ctrl-C, and SIGTERM reaches its children.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
+	cmd.WaitDelay = killDelay
+	err := cmd.Run()
+	_, unstartable := errors.AsType[*fs.PathError](err)
+	switch {
+	case err == nil, errors.Is(err, exec.ErrWaitDelay):
+		return nil
+	case aborted.Err() != nil:
+		return client.ErrRelease
+	case cmd.Process == nil && (unstartable || errors.Is(err, exec.ErrNotFound)):
+		return fmt.Errorf("%w: %w", errUnusable, err)
+	}
+	return fmt.Errorf("%s: %w", words[0], err)
+}
+
+func eventEnvironment(d client.LeasedEvent) (env []string) {
+	headers := []byte("{}")
+	if len(d.Headers) > 0 {
+		headers, _ = json.Marshal(d.Headers) // cannot fail for strings
+	}
+	for name, value := range map[string]any{
+		"TOPIC": d.Topic, "OFFSET": d.Offset, "EPOCH": d.Epoch, "ID": d.ID, "TIME": d.Time.Format(time.RFC3339Nano), "TYPE": d.Type,
+		"CONTENT_TYPE": d.ContentType, "SENDER": d.Sender, "ATTEMPT": d.Attempt, "HEADERS": string(headers),
+	} {
+		env = append(env, fmt.Sprintf("PUSHD_EVENT_%s=%v", name, value))
+	}
+	return env
+}

@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/client"
+	"github.com/pushd/pushd/protocol/input"
+	"github.com/pushd/pushd/protocol/retention"
+)
+
+func consumersCommand() *cli.Command {
+	consumers := recipient[protocol.Consumer]{
+		noun: "consumer", argument: "NAME", missing: "name the consumer; 'pushctl consumers ls' lists them", print: printConsumer,
+		get: (*client.Admin).Consumer, delete: (*client.Admin).DeleteConsumer, readDead: (*client.Admin).ConsumerDeadLetters,
+		replayAfter: (*client.Admin).ReplayConsumer, redeliverAfter: (*client.Admin).RedeliverConsumer,
+	}
+	return &cli.Command{
+		Name: "consumers", Usage: "share events among workers: create, watch and control consumers",
+		Flags: listConsumerFlags(), Action: withClient(0, listConsumers),
+		Subcommands: []*cli.Command{
+			{Name: "ls", Usage: "list consumers", Flags: listConsumerFlags(), Action: withClient(0, listConsumers)},
+			{
+				Name: "add", Usage: "create a consumer, or update its lease and attempts; prints the retention limits of its topics", ArgsUsage: "NAME TOPIC…",
+				Flags: append(clientFlags(),
+					&cli.StringSliceFlag{Name: "type", Usage: "deliver only events of `TYPE`, or of a pattern such as 'order.*'; repeatable or comma-separated"},
+					&cli.StringFlag{Name: "after", Usage: "start `POSITION` of a new consumer: latest (default), earliest, a cursor, -N, @time or @10m"},
+					&cli.StringFlag{Name: "ordering", Usage: "`MODE`: parallel (default), or ordered within each topic"},
+					&cli.StringFlag{Name: "lease", Usage: "reserve an event for its worker for this `TIME`, 1s to 12h (default: 30s)"},
+					&cli.IntFlag{Name: "max-attempts", Usage: "dead-letter an event after `N` failed attempts", DefaultText: "24"},
+				),
+				Action: withClient(anyNumber, addConsumer),
+			},
+			consumers.info(), consumers.rm(), consumers.deadLetters(), consumers.replay(), consumers.redeliver(),
+		},
+	}
+}
+
+func listConsumerFlags() []cli.Flag {
+	return append(clientFlags(),
+		&cli.StringFlag{Name: "after", Usage: "start after `NAME`, the previous page's \"next\" value"},
+		&cli.IntFlag{Name: "limit", Value: 100, Usage: "list at most `N` consumers"},
+	)
+}
+
+func addConsumer(c *cli.Context, cl *client.Client, p *printer) error {
+	if c.Args().Len() < 2 {
+		return &usage{"name the consumer and at least one topic or pattern, such as billing 'orders.**'", helpFor(c)}
+	}
+	if err := protocol.CheckConsumerName(c.Args().First()); err != nil {
+		return err
+	}
+	consumer, err := cl.Admin().PutConsumer(c.Context, c.Args().First(), protocol.ConsumerSpec{
+		Topics: input.List(c.Args().Tail()...), Types: input.List(c.StringSlice("type")...), After: c.String("after"),
+		Ordering: c.String("ordering"), Lease: c.String("lease"), MaxAttempts: c.Int("max-attempts"),
+	})
+	if err := printConsumer(p, consumer, err); err != nil {
+		return err
+	}
+	all, err := cl.Admin().Policies(c.Context)
+	if err != nil {
+		warnf(c, "cannot read the policies: %v\nWithout a policy, retention limits each topic's backlog to %s", err, describeLimits(protocol.Policy{}))
+		return nil
+	}
+	for _, policy := range policiesFor(all.Policies, consumer.Topics) {
+		_, _ = fmt.Fprintln(c.App.ErrWriter, "retention limits each topic's backlog to", describeLimits(policy))
+	}
+	return nil
+}
+
+// policiesFor returns the policies in force for any topic of the selectors. The zero Policy stands for the defaults.
+func policiesFor(policies []protocol.Policy, selectors []string) (found []protocol.Policy) {
+	for _, selector := range selectors {
+		moreSpecific := slices.DeleteFunc(slices.Clone(policies), func(p protocol.Policy) bool {
+			return retention.Compare(p.Pattern, selector) >= 0 || !protocol.WebhookQuery{Topic: selector}.Match("", []string{p.Pattern})
+		})
+		for _, p := range append(moreSpecific, retention.Governing(policies, selector)...) {
+			if !slices.ContainsFunc(found, func(f protocol.Policy) bool { return f.Pattern == p.Pattern }) {
+				found = append(found, p)
+			}
+		}
+	}
+	return found
+}
+
+func listConsumers(c *cli.Context, cl *client.Client, p *printer) error {
+	all, err := cl.Admin().Consumers(c.Context, c.String("after"), c.Int("limit"))
+	if err != nil {
+		return err
+	}
+	reportMore(c, all.Next)
+	return list(p, all, all.Consumers, []string{"NAME", "STATE", "LAG", "OLDEST", "LEASED", "TOPICS", "REASON"}, func(v protocol.Consumer) []string {
+		return []string{v.Name, v.State, fmt.Sprint(v.Lag.Events), oldest(v.Lag).String(), fmt.Sprint(v.Leased), strings.Join(v.Topics, " "), orDash(v.StateReason)}
+	})
+}
+
+func printConsumer(p *printer, v protocol.Consumer, err error) error {
+	if err != nil {
+		return err
+	}
+	return printFields(p, v, [][2]string{
+		{"name", v.Name},
+		{"topics", strings.Join(v.Topics, " ")},
+		{"types", strings.Join(v.Types, " ")},
+		{"state", v.State},
+		{"reason", v.StateReason},
+		{"lag", describeLag(v.Lag)},
+		{"leased", fmt.Sprint(v.Leased)},
+		{"ordering", v.Ordering},
+		{"lease", v.Lease},
+		{"attempts", fmt.Sprint("at most ", v.MaxAttempts)},
+	})
+}

@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/client"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// recipient builds the commands that webhooks and consumers have in common. T describes one of them.
+type recipient[T any] struct {
+	noun, argument string
+	missing        string // the error without the argument
+
+	print                       func(*printer, T, error) error
+	get                         func(*client.Admin, context.Context, string) (T, error)
+	delete                      func(*client.Admin, context.Context, string) error
+	readDead                    func(*client.Admin, context.Context, string, string, int) (wire.Page, error)
+	replayAfter, redeliverAfter func(*client.Admin, context.Context, string, string) (T, error)
+}
+
+// command is a command about one recipient.
+func (r recipient[T]) command(name, usageText string, flags []cli.Flag, do func(*cli.Context, *client.Client, *printer, string) error) *cli.Command {
+	return &cli.Command{
+		Name: name, Usage: usageText, ArgsUsage: r.argument, Flags: append(clientFlags(), flags...),
+		Action: withClient(1, func(c *cli.Context, cl *client.Client, p *printer) error {
+			if c.Args().First() == "" {
+				return &usage{r.missing, helpFor(c)}
+			}
+			return do(c, cl, p, c.Args().First())
+		}),
+	}
+}
+
+func (r recipient[T]) info() *cli.Command {
+	command := r.command("info", "show one "+r.noun, nil, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
+		v, err := r.get(cl.Admin(), c.Context, id)
+		return r.print(p, v, err)
+	})
+	command.Aliases = []string{"show"}
+	return command
+}
+
+func (r recipient[T]) rm() *cli.Command {
+	return r.command("rm", "delete a "+r.noun, nil, func(c *cli.Context, cl *client.Client, _ *printer, id string) error {
+		return r.delete(cl.Admin(), c.Context, id)
+	})
+}
+
+func (r recipient[T]) replay() *cli.Command {
+	return r.command("replay", "redeliver the events after a start position", []cli.Flag{
+		&cli.StringFlag{Name: "after", Usage: "start `POSITION`: earliest, a cursor, -N, @time or @10m"},
+	}, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
+		v, err := r.replayAfter(cl.Admin(), c.Context, id, c.String("after"))
+		return r.print(p, v, err)
+	})
+}
+
+func (r recipient[T]) redeliver() *cli.Command {
+	return r.command("redeliver", "deliver dead letters again, even if the original events have expired", []cli.Flag{
+		&cli.StringFlag{Name: "after", Usage: "start `POSITION` among the dead letters: earliest, a cursor, -N, @time or @10m (default: all that have not succeeded since)"},
+	}, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
+		v, err := r.redeliverAfter(cl.Admin(), c.Context, id, c.String("after"))
+		return r.print(p, v, err)
+	})
+}
+
+func (r recipient[T]) deadLetters() *cli.Command {
+	return r.command("dead-letters", "list the events that could not be delivered", []cli.Flag{
+		&cli.StringFlag{Name: "after", Usage: "start `POSITION`: earliest (default), a cursor, -N, @time or @10m"},
+		&cli.IntFlag{Name: "limit", Value: 100, Usage: "list at most `N` events"},
+	}, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
+		page, err := r.readDead(cl.Admin(), c.Context, id, c.String("after"), c.Int("limit"))
+		if err != nil {
+			return err
+		}
+		reportGaps(c, page.Gaps...)
+		if !page.UpToDate {
+			reportMore(c, page.Cursor)
+		}
+		return list(p, page, page.Events, []string{"TIME", "TOPIC", "OFFSET", "REASON", "ERROR"}, func(e wire.Envelope) []string {
+			h := e.Headers
+			return []string{e.Time.Format(time.RFC3339), h["pushd-dead-topic"], h["pushd-dead-offset"], h["pushd-dead-reason"], orDash(h["pushd-dead-error"])}
+		})
+	})
+}
+
+// reportMore says how to get the next page, if there is one.
+func reportMore(c *cli.Context, next string) {
+	if next != "" {
+		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: more results; continue with --after %s\n", next)
+	}
+}
+
+// printFields shows v, in a table as one name and value per line.
+func printFields(p *printer, v any, rows [][2]string) error {
+	if p.format != "table" {
+		return p.json(v)
+	}
+	return list(p, nil, rows, []string{"FIELD", "VALUE"}, func(row [2]string) []string { return []string{row[0], orDash(row[1])} })
+}
+
+// oldest returns how long the oldest event has waited.
+func oldest(lag protocol.WebhookLag) time.Duration {
+	return (time.Duration(lag.OldestMS) * time.Millisecond).Round(time.Second)
+}
+
+func describeLag(lag protocol.WebhookLag) string {
+	return fmt.Sprintf("%d waiting, the oldest for %v", lag.Events, oldest(lag))
+}
