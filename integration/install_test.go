@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -128,8 +129,14 @@ func (u *installer) wantProgramWorks(t *testing.T, pushd, pushctl string) *proce
 	node.serve()
 	wantGreeting(t, u.sh(t, t.TempDir(), `"$1" publish --server "$2" cli hello
 		"$1" subscribe --server "$2" cli --after earliest --count 1 --timeout 1m`, pushctl, node.url("")))
+	out := u.sh(t, u.clone, `"$1" version && "$1" nodes --server "$2"`, pushctl, node.url(""))
+	if len(numberAndCommit.FindAllString(out, -1)) != 2 {
+		t.Errorf("got %q, want a version such as 0.5.0+1a2b3c4 for the program and for the node", out)
+	}
 	return node
 }
+
+var numberAndCommit = regexp.MustCompile(` \d+\.\d+\.\d+\+[0-9a-f]{7}\b`)
 
 func wantGreeting(t *testing.T, out string) {
 	t.Helper()
