@@ -2,8 +2,8 @@
 // other: JSON envelopes, SSE blocks, the messages of both WebSocket
 // subprotocols, CloudEvents, cursors, start positions and snapshot files.
 //
-// It is shared by the server and the Go client. Programs that use pushd want
-// package client instead; names here change without notice.
+// It is shared by the server and the Go client. Most programs need only package
+// client. Exported names stay compatible, as in every other package.
 //
 // Nothing here opens a connection or a file, or starts a goroutine.
 // Encoders append to a slice that the caller owns (AppendX(dst, ...) []byte).

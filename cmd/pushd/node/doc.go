@@ -8,13 +8,14 @@
 // [Start] returns a running node, [Run] runs one until its context ends, and
 // [RunDev] runs a whole throw-away cluster in one process.
 //
-// One goroutine, the reconciler, holds the node to the catalog: it opens the
+// The reconciler, one goroutine, keeps the node in line with the catalog: it opens the
 // groups that the catalog gives to this node; where the node leads the
 // catalog it also registers nodes, places replicas, replaces nodes that have been
 // away for longer than the grace, and removes those that are to leave; where it
 // leads a partition it adds, promotes and removes that group's replicas, one
 // change at a time. Every pass starts from what is there, so a pass that fails
-// is simply followed by another.
+// is simply followed by another. Seeding, splitting, spreading and repairing
+// partitions, and dropping stray replicas, have goroutines of their own.
 //
 //	reconcile              the passes
 //	catalogleader          what the catalog's leader does, beginning with its pass over the cluster
