@@ -229,22 +229,20 @@ func timeout(ctx context.Context) time.Duration {
 
 // await waits for a future of hashicorp/raft, but no longer than ctx and the group last.
 func (g *Group) await(ctx context.Context, f raft.Future) error {
-	endWith(g.closed, f)
-	done := make(chan error, 1)
-	go func() { done <- f.Error() }()
+	v := reflect.ValueOf(f)
+	if v.Kind() != reflect.Pointer {
+		return f.Error() // the call has failed already
+	}
+	// Error takes no context, and never returns if hashicorp/raft shuts down first. Receiving from the future's own
+	// channel saves a goroutine per call.
+	done := v.Elem().FieldByName("deferError").FieldByName("errCh").Addr()
 	select {
-	case err := <-done:
+	case err := <-*(*chan error)(done.UnsafePointer()):
 		return err
+	case <-g.closed:
+		return raft.ErrRaftShutdown
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// endWith makes f fail when closed is closed. hashicorp/raft has a field for that, but leaves it unset in most futures.
-// If it shuts down before it has looked at such a future, Error would never return.
-func endWith(closed chan struct{}, f raft.Future) {
-	if v := reflect.ValueOf(f); v.Kind() == reflect.Pointer {
-		v.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(closed))
 	}
 }
 

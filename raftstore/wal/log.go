@@ -198,8 +198,10 @@ func (w *Log) Healthy() error {
 // run is the writer goroutine.
 func (w *Log) run() {
 	defer close(w.done)
+	marker := time.NewTimer(markerIdle)
+	defer marker.Stop()
 	for {
-		f := w.take()
+		f := w.take(marker)
 		if f == nil {
 			return
 		}
@@ -216,9 +218,8 @@ func (w *Log) run() {
 // take waits for a frame. If none comes for a while, it returns an empty one, the marker: it proves that the last frame
 // was synced. Otherwise damage to the last frame would look like an incomplete write. take returns nil when the log
 // closes and nothing is pending.
-func (w *Log) take() *frame {
-	marker := time.NewTimer(markerIdle)
-	defer marker.Stop()
+func (w *Log) take(marker *time.Timer) *frame {
+	marker.Reset(markerIdle)
 	for {
 		if f := w.pop(false); f != nil {
 			w.idle = false
