@@ -19,6 +19,7 @@ import (
 	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/broker/leaders"
 	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/internal/workers"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -111,8 +112,7 @@ type Broker struct {
 
 	running context.Context // ends with Close
 	stop    context.CancelFunc
-	gate    sync.Mutex // held while a goroutine starts, and while running ends, so that none starts after that
-	wg      sync.WaitGroup
+	workers workers.Pool
 }
 
 // New returns a broker without partitions.
@@ -163,10 +163,8 @@ func newBroker(o Options) *Broker {
 // Close ends the broker's goroutines and closes the partitions' files. The logs must be closed before, so that nothing
 // is applied any more.
 func (b *Broker) Close() {
-	b.gate.Lock()
 	b.stop()
-	b.gate.Unlock()
-	b.wg.Wait()
+	b.workers.Close()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, p := range b.partitions {
@@ -175,15 +173,7 @@ func (b *Broker) Close() {
 }
 
 // spawn runs f in a goroutine that Close waits for. After Close it returns false and does not run f.
-func (b *Broker) spawn(f func()) bool {
-	b.gate.Lock()
-	defer b.gate.Unlock()
-	if b.running.Err() != nil {
-		return false
-	}
-	b.wg.Go(f)
-	return true
-}
+func (b *Broker) spawn(f func()) bool { return b.running.Err() == nil && b.workers.Go(f) }
 
 // SetCatalog gives the broker the newest version of the catalog.
 func (b *Broker) SetCatalog(c *catalog.Catalog) {

@@ -42,6 +42,7 @@ type submission struct {
 	events    int
 	proposals []byte        // encoded
 	haveIDs   bool          // all events have an id
+	local     bool          // from this node's queue, whose context has a deadline and ends with the broker
 	done      chan struct{} // closed once results or err is there
 	results   []command.Result
 	err       error
@@ -71,26 +72,41 @@ func (b *Broker) servePublish(ctx context.Context, req []byte) ([]byte, error) {
 	return command.AppendResults(nil, results), nil
 }
 
-// submit stores a batch and returns the result of each proposal. ctx limits only for how long it waits. The caller must
-// not change the batch any more.
+// submit stores a batch and returns the result of each proposal. The end of ctx does not affect other batches. The
+// caller must not change the batch any more.
 func (b *batcher) submit(ctx context.Context, s *submission) ([]command.Result, error) {
 	if err := b.log.Writable(); err != nil {
 		return nil, err
 	}
-	s.done = make(chan struct{})
 	b.mu.Lock()
+	if s.local && b.proposers == 0 && len(b.waiting) == 0 { // an entry of its own needs no other goroutine
+		b.proposers++
+		b.mu.Unlock()
+		b.propose(ctx, []*submission{s})
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.proposers--
+		b.start()
+		return s.results, s.err
+	}
+	s.done = make(chan struct{})
 	b.waiting = append(b.waiting, s)
 	b.events += s.events
-	if b.isDue(b.proposers) {
-		b.proposers++
-		b.broker.spawn(b.run)
-	}
+	b.start()
 	b.mu.Unlock()
 	select {
 	case <-s.done:
 		return s.results, s.err
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, ctx.Err())
+	}
+}
+
+// start adds a proposer if an entry is due. b.mu is held.
+func (b *batcher) start() {
+	if b.isDue(b.proposers) {
+		b.proposers++
+		b.broker.spawn(b.run)
 	}
 }
 
@@ -101,7 +117,9 @@ func (b *batcher) isDue(underWay int) bool {
 
 func (b *batcher) run() {
 	for batch := b.nextEntry(); len(batch) > 0; batch = b.nextEntry() {
-		b.propose(batch)
+		ctx, cancel := context.WithTimeout(b.broker.running, publishTimeout)
+		b.propose(ctx, batch)
+		cancel()
 		for _, s := range batch {
 			close(s.done)
 		}
@@ -135,7 +153,7 @@ func (b *batcher) nextEntry() []*submission {
 }
 
 // propose makes one entry of some submissions, and gives each its results.
-func (b *batcher) propose(batch []*submission) {
+func (b *batcher) propose(ctx context.Context, batch []*submission) {
 	events, size, haveIDs := 0, 32, true
 	for _, s := range batch {
 		events += s.events
@@ -150,8 +168,6 @@ func (b *batcher) propose(batch []*submission) {
 	for _, s := range batch {
 		entry = append(entry, s.proposals...)
 	}
-	ctx, cancel := context.WithTimeout(b.broker.running, publishTimeout)
-	defer cancel()
 	result, err := b.broker.proposeHere(ctx, b.partition.ID(), command.FinishPublish(entry))
 	results, ok := result.([]command.Result)
 	if err == nil && (!ok || len(results) != events) {

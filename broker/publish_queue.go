@@ -248,7 +248,7 @@ func (b *Broker) propose(ctx context.Context, partition uint16, batch []*pending
 		req = command.AppendProposal(req, &p.Proposal)
 	}
 	if here := b.batcherOf(partition); here != nil {
-		return here.submit(ctx, &submission{events: len(batch), proposals: req[head:], haveIDs: haveIDs})
+		return here.submit(ctx, &submission{events: len(batch), proposals: req[head:], haveIDs: haveIDs, local: true})
 	}
 	once := slices.ContainsFunc(batch, func(p *pending) bool { return !p.IsRepeatable() })
 	answer, err := b.callLeader(ctx, partition, MethodPublish, req, once)

@@ -29,6 +29,7 @@ var mayImport = map[string][]string{
 	"protocol/input":                nil,
 	"protocol/retention":            {"protocol"},
 	"internal/internode":            nil,
+	"internal/workers":              nil,
 	"internal/witness":              {"protocol", "protocol/wire", "protocol/client", "integration/oracle"},
 	"protocol/js":                   nil,
 	"raftstore":                     {"raftstore/disk", "raftstore/wal"},
@@ -106,7 +107,7 @@ var mayImport = map[string][]string{
 }
 
 // forAll are the packages that any other may use. They import nothing of ours.
-var forAll = []string{"protocol/input", "internal/internode"}
+var forAll = []string{"protocol/input", "internal/internode", "internal/workers"}
 
 // forTests are packages that tests of any package may use.
 var forTests = []string{"internal/witness", "edge/internal/edgetest", "edge/pusher", "integration/nemesis", "integration/memnet", "integration/oracle", "integration/tool", "raftstore/disk/memdisk", "cmd/pushd/recovery"}

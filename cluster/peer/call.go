@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/pushd/pushd/internal/workers"
 )
 
 // Error codes of the link itself.
@@ -330,20 +332,20 @@ func decodeAnswer(status byte, body []byte) answer {
 func (l *Link) serveCalls(conn net.Conn, h hello) {
 	w := newWriter(conn, h.version)
 	done := make(chan struct{})
-	var wg sync.WaitGroup
-	wg.Go(func() { w.run(done) })
+	var pool workers.Pool
+	pool.Go(func() { w.run(done) })
 	ctx, cancel := context.WithCancel(l.running)
-	l.readCalls(ctx, conn, w, h.from, &wg)
+	l.readCalls(ctx, conn, w, h.from, &pool)
 	cancel()
 	close(done)
 	w.close()
 	_ = conn.Close()
-	wg.Wait()
+	pool.Close()
 }
 
 // readCalls reads calls and never waits for a handler. Otherwise pings would go
 // unanswered, and the peer would take a busy node for a dead one.
-func (l *Link) readCalls(ctx context.Context, conn net.Conn, w *writer, from string, wg *sync.WaitGroup) {
+func (l *Link) readCalls(ctx context.Context, conn net.Conn, w *writer, from string, pool *workers.Pool) {
 	var serving load
 	r := bufio.NewReaderSize(conn, readBuffer)
 	for {
@@ -364,7 +366,7 @@ func (l *Link) readCalls(ctx context.Context, conn net.Conn, w *writer, from str
 			l.reply(w, id, statusFailed, encodeRefusal(&RemoteError{codeOverloaded, "too many concurrent calls between nodes; nothing was done"}))
 			continue
 		}
-		wg.Go(func() {
+		pool.Go(func() {
 			defer serving.end(len(frame))
 			status, body := l.answer(ctx, method, from, body)
 			l.reply(w, id, status, body)
