@@ -69,6 +69,9 @@ type Options struct {
 	ScrubRate int
 	// RewriteRate is how many bytes per second are written to divide segments after a split; 0 means 32 MiB.
 	RewriteRate int
+	// CommitInterval is the time between the entries in which this node's leaders propose publishes, unless a batch is
+	// full; 0 means that they propose immediately.
+	CommitInterval time.Duration
 	// Fatal is called when a segment can't be written: the node must stop. nil panics.
 	Fatal func(error)
 	// Answered is called for each batch of answered publishes, with the latency of the oldest; nil: it is not measured.
@@ -94,6 +97,7 @@ type Options struct {
 // Broker serves the publishers and readers of one node.
 type Broker struct {
 	endChecks endChecks
+	commits   commitGate
 
 	options Options // with defaults filled in
 
@@ -141,6 +145,7 @@ func newBroker(o Options) *Broker {
 		options: o, partitions: map[uint16]*replica.Replica{}, queues: map[uint16]*queue{},
 		batchers: map[uint16]*batcher{},
 	}
+	b.commits.broker = b
 	b.salt.Store(new(wire.Salt))
 	b.catalog.Store(new(catalog.Catalog).ReceivedAt(b.options.Now(), nil))
 	b.running, b.stop = context.WithCancel(context.Background())
@@ -163,6 +168,7 @@ func newBroker(o Options) *Broker {
 // Close ends the broker's goroutines and closes the partitions' files. The logs must be closed before, so that nothing
 // is applied any more.
 func (b *Broker) Close() {
+	b.SuspendCommitInterval() // every publish gets its response
 	b.stop()
 	b.workers.Close()
 	b.mu.Lock()

@@ -24,8 +24,10 @@ type batcher struct {
 
 	mu        sync.Mutex // guards what follows
 	waiting   []*submission
-	events    int // that wait
-	proposers int // goroutines that propose what waits, one entry at a time each
+	events    int  // that wait
+	bytes     int  // of their proposals
+	released  bool // the next entry need not wait for the [commitGate]
+	proposers int  // goroutines that propose what waits, one entry at a time each
 }
 
 // duties is the state of the entries that a leader proposes on its own.
@@ -92,6 +94,8 @@ func (b *batcher) submit(ctx context.Context, s *submission) ([]command.Result, 
 	s.done = make(chan struct{})
 	b.waiting = append(b.waiting, s)
 	b.events += s.events
+	b.bytes += len(s.proposals)
+	b.released = b.released || s.local // it has waited in its queue
 	b.start()
 	b.mu.Unlock()
 	select {
@@ -112,7 +116,7 @@ func (b *batcher) start() {
 
 // isDue reports whether the waiting events are to be proposed while so many entries are under way. b.mu is held.
 func (b *batcher) isDue(underWay int) bool {
-	return underWay == 0 && len(b.waiting) > 0 || underWay < maxEntries && b.events >= largeEntry
+	return !b.isHeld() && (underWay == 0 && len(b.waiting) > 0 || underWay < maxEntries && b.events >= largeEntry)
 }
 
 func (b *batcher) run() {
@@ -146,8 +150,10 @@ func (b *batcher) nextEntry() []*submission {
 	}
 	batch := b.waiting[:n:n]
 	b.waiting = b.waiting[n:]
+	b.released = b.released && len(b.waiting) > 0
 	for _, s := range batch {
 		b.events -= s.events
+		b.bytes -= len(s.proposals)
 	}
 	return batch
 }

@@ -24,10 +24,12 @@ type queue struct {
 	broker    *Broker
 	partition uint16
 
-	mu      sync.Mutex // guards what follows
-	waiting []*pending
-	senders int                 // goroutines that send what waits, one batch at a time each
-	sending map[string]struct{} // topics of the batches under way
+	mu       sync.Mutex // guards what follows
+	waiting  []*pending
+	bytes    int                 // of what waits
+	released bool                // the next batch need not wait for the [commitGate]
+	senders  int                 // goroutines that send what waits, one batch at a time each
+	sending  map[string]struct{} // topics of the batches under way
 
 	unanswered [catalog.MaxPartitions]int32 // publishes that wait or are in flight, by [pending.routedBy]
 }
@@ -92,16 +94,24 @@ func (q *queue) add(list []*pending) (n int, err error) {
 	if n < len(list) {
 		err = protocol.Overloaded.Errorf("%d events are queued for partition %d; retry with backoff", len(q.waiting), q.partition)
 	}
-	if n > 0 && (q.senders == 0 || q.senders < maxSenders && slices.ContainsFunc(list[:n], q.mayGo)) {
+	bytes := q.bytes + sizeOf(list[:n])
+	if n > 0 && !q.isHeld(len(q.waiting)+n, bytes) && (q.senders == 0 || q.senders < maxSenders && slices.ContainsFunc(list[:n], q.mayGo)) {
 		if q.broker.spawn(q.run) {
 			q.senders++
 		} else if q.senders == 0 {
 			return 0, protocol.ShuttingDown.Errorf("this node is stopping, so nothing was stored; publish elsewhere")
 		}
 	}
-	q.waiting = append(q.waiting, list[:n]...)
+	q.waiting, q.bytes = append(q.waiting, list[:n]...), bytes
 	q.unanswered[list[0].routedBy()] += int32(n)
 	return n, err
+}
+
+func sizeOf(list []*pending) (bytes int) {
+	for _, p := range list {
+		bytes += p.Size()
+	}
+	return bytes
 }
 
 // mayGo reports whether an event can be sent now: no batch under way has events of its topic. q.mu is held.
@@ -125,9 +135,9 @@ func (q *queue) run() {
 	}
 }
 
-// nextBatch ends the batch that was sent and takes the next one off the queue. If there is none, the run ends: all
-// waiting events have a topic of a batch under way, and the goroutine of that batch takes them after it. refused are
-// events of topics that have failed in their request.
+// nextBatch ends the batch that was sent and takes the next one off the queue. If there is none, the run ends: the
+// waiting events are held by the [commitGate], or have a topic of a batch under way, whose goroutine takes them after
+// it. refused are events of topics that have failed in their request.
 func (q *queue) nextBatch(sent []*pending) (batch, refused []*pending, why []command.Result) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -137,6 +147,10 @@ func (q *queue) nextBatch(sent []*pending) (batch, refused []*pending, why []com
 	for _, p := range sent {
 		delete(q.sending, p.Event.Topic)
 		q.unanswered[p.routedBy()]--
+	}
+	if q.isHeld(len(q.waiting), q.bytes) {
+		q.senders--
+		return nil, nil, nil
 	}
 	size, kept := 0, q.waiting[:0]
 	for i, p := range q.waiting {
@@ -158,7 +172,8 @@ func (q *queue) nextBatch(sent []*pending) (batch, refused []*pending, why []com
 		}
 	}
 	clear(q.waiting[len(kept):])
-	q.waiting = kept
+	q.waiting, q.bytes = kept, q.bytes-sizeOf(batch)-sizeOf(refused)
+	q.released = q.released && len(batch) == 0 && len(kept) > 0
 	for _, p := range batch {
 		q.sending[p.Event.Topic] = struct{}{}
 	}

@@ -62,6 +62,7 @@ func (s Splitter) Freeze(ctx context.Context, routing catalog.Routing) (catalog.
 	step := command.SplitStep{Phase: command.SplitFreeze, Split: catalog.Split{Child: uint16(routing.Count())}}
 	routing.Splits++
 	step.Modulus = routing.Shard(step.Child).Modulus
+	defer s.b.SuspendCommitInterval()()
 	_, err := s.log.Propose(ctx, step.Encode())
 	step, frozen := s.p.Freeze()
 	if err == nil && !frozen {
