@@ -199,6 +199,7 @@ func (l *Link) dialIn(ctx context.Context, nodeID string, kind Kind, version uin
 // secure does the TLS handshake, if there are keys. It closes the connection
 // after an error.
 func (l *Link) secure(ctx context.Context, conn net.Conn, side func(net.Conn, *tls.Config) *tls.Conn) (net.Conn, error) {
+	conn = quiet(conn)
 	config := l.tls.Load()
 	if config == nil {
 		return conn, nil

@@ -3,7 +3,6 @@ package peer
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -122,10 +121,10 @@ func (l *Link) serveStream(conn net.Conn, from string) {
 	wg.Wait() // the receiver hangs up: a ping to a closed socket would reset it, and lose what is under way
 }
 
-// bare returns the socket below TLS.
+// bare returns the socket below TLS and [quiet].
 func bare(conn net.Conn) net.Conn {
-	if secured, ok := conn.(*tls.Conn); ok {
-		return secured.NetConn()
+	if outer, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		return bare(outer.NetConn())
 	}
 	return conn
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -91,9 +92,10 @@ func longAgo() time.Time { return time.Unix(1, 0) }
 // ask gets events without waiting. It returns their number in ready, -1 after an error.
 func (p *epoll) ask() int {
 	for {
-		n, err := unix.EpollWait(p.fd, p.ready[:], 0)
-		if err != unix.EINTR {
-			return n
+		// Raw, like transfer: an ordinary system call wakes the runtime's monitor thread.
+		n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd), uintptr(unsafe.Pointer(&p.ready)), uintptr(len(p.ready)), 0, 0, 0)
+		if errno != unix.EINTR {
+			return int(n)
 		}
 	}
 }
