@@ -18,9 +18,13 @@ var loads = []load{
 	steadyLoad,
 }
 
+// pacedRow follows the row of steadyLoad.
+const pacedRow = "the same with a 4 ms commit interval"
+
 // BenchmarkDeliver measures what it costs a server to bring an event to a reader.
 func BenchmarkDeliver(b *testing.B) {
 	servers := startPeers(b)
+	paced := pushdNode("--commit-interval", "4ms").start(b)
 	cpu, latency := newTable("deliver", "µs of CPU per delivery"), newTable("deliver-latency", "ms from publish to delivery")
 	for range rounds(b) {
 		for _, l := range loads {
@@ -33,6 +37,14 @@ func BenchmarkDeliver(b *testing.B) {
 				if l.timed {
 					latency.addLatencies(b, l.name, s.name, took)
 				}
+				if l != steadyLoad {
+					continue
+				}
+				if s.name == paced.name { // the other servers have no such setting, and keep their figures
+					each, took = l.measure(b, paced)
+				}
+				cpu.add(pacedRow, s.name, each)
+				latency.addLatencies(b, pacedRow, s.name, took)
 			}
 		}
 	}

@@ -14,7 +14,7 @@ func BenchmarkFailover(b *testing.B) {
 	}
 	net := netns.New(b)
 	clusters := []*cluster{pushdCluster(b, net), jetStreamCluster(b, net)}
-	pause := newTable("failover", "ms without a leader")
+	pause := newTable("failover", "ms of the slowest publish")
 	for range rounds(b) {
 		for _, f := range faults {
 			for _, c := range clusters {

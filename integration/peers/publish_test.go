@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,7 +27,7 @@ type system struct {
 }
 
 // BenchmarkPublish measures replicated publishing by publishers that wait for each
-// answer.
+// answer, and at a steady rate.
 func BenchmarkPublish(b *testing.B) {
 	systems := []*system{&startPushd(b, "pushd", pushdBinary).system, startJetStream(b, jetStreamAlways, true), startJetStream(b, jetStreamDefault, false)}
 	rate, cpu := newTable("publish-rate", "Events stored per second"), newTable("publish-cpu", "µs of CPU per event")
@@ -39,7 +40,7 @@ func BenchmarkPublish(b *testing.B) {
 			for _, inFlight := range []int{1, 64, 512} {
 				load := fmt.Sprintf("%s, %d in flight", map[int]string{1: "one topic", 1000: "1,000 topics"}[topics], inFlight)
 				for _, s := range systems {
-					perSecond, each, took := s.measure(b, topics, inFlight)
+					perSecond, each, took := s.measure(b, func(span time.Duration) latencies { return s.load(b, topics, inFlight, span) })
 					rate.add(load, s.name, perSecond)
 					cpu.add(load, s.name, each)
 					if inFlight == 512 {
@@ -47,6 +48,10 @@ func BenchmarkPublish(b *testing.B) {
 					}
 				}
 			}
+		}
+		for _, s := range systems {
+			_, each, _ := s.measure(b, func(span time.Duration) latencies { return s.loadSteadily(b, 1000, 2000, span) })
+			cpu.add("1,000 topics, a steady 2,000 events/s", s.name, each)
 		}
 	}
 	rate.write(b)
@@ -61,12 +66,12 @@ const (
 
 // measure returns the events that were acknowledged in a second, the µs of the
 // nodes' CPU for each, and their latencies.
-func (s *system) measure(b *testing.B, topics, inFlight int) (rate, cpu float64, took latencies) {
+func (s *system) measure(b *testing.B, load func(span time.Duration) latencies) (rate, cpu float64, took latencies) {
 	b.Helper()
 	syscall.Sync() // what the last one has left to write must not burden this one
-	s.load(b, topics, inFlight, warm)
+	load(warm)
 	before, began := s.clock(b), time.Now()
-	took = s.load(b, topics, inFlight, span)
+	took = load(span)
 	return float64(len(took)) / time.Since(began).Seconds(), microseconds(s.clock(b)-before, len(took)), took
 }
 
@@ -91,6 +96,30 @@ func (s *system) load(b *testing.B, topics, inFlight int, span time.Duration) la
 		b.Fatalf("publish to %s: %v", s.name, err)
 	}
 	return slices.Concat(took...)
+}
+
+// loadSteadily publishes the events that are due about every millisecond, whether or not earlier ones are acknowledged.
+func (s *system) loadSteadily(b *testing.B, topics, perSecond int, span time.Duration) latencies {
+	b.Helper()
+	due := func(d time.Duration) int { return int(min(d, span).Seconds() * float64(perSecond)) }
+	took, failed := make(latencies, due(span)), make([]error, due(span))
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	var wg sync.WaitGroup
+	for sent, began := 0, time.Now(); sent < len(took); <-tick.C {
+		for ; sent < due(time.Since(began)); sent++ {
+			i, n, at := sent, int(s.published.Add(1)), time.Now()
+			wg.Go(func() {
+				failed[i] = s.publish(n, n%topics)
+				took[i] = time.Since(at)
+			})
+		}
+	}
+	wg.Wait()
+	if err := cmp.Or(failed...); err != nil {
+		b.Fatalf("publish to %s: %v", s.name, err)
+	}
+	return took
 }
 
 // clock is the CPU time that the nodes have used.

@@ -3,11 +3,12 @@ package peers
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"testing"
 )
 
 // pushdNode is a pushd as anybody would run it: one node, every event stored and
-// synced before its readers get it. With more flags it serves TLS.
+// synced before its readers get it. more are additional flags.
 func pushdNode(more ...string) peer { return pushdBuild("pushd", pushdBinary, more...) }
 
 // pushdBuild is pushdNode for any binary.
@@ -20,7 +21,7 @@ func pushdBuild(name, binary string, more ...string) peer {
 		}
 		p := startPinned(b, nil, binary, append(args, more...)...)
 		scheme := "http://"
-		if len(more) > 0 {
+		if slices.Contains(more, "--tls-cert-file") {
 			scheme = "https://"
 		}
 		wait(b, "pushd", func() error { return getJSON(scheme+addr+"/readyz", nil) })
