@@ -86,7 +86,7 @@ func startJetStream(b *testing.B, name string, always bool) *system {
 	}
 	var clients []jetstream.JetStream
 	for _, n := range nodes {
-		clients = append(clients, connectJetStream(b, n.Client))
+		clients, s.addrs = append(clients, connectJetStream(b, n.Client)), append(s.addrs, n.Client)
 	}
 	for i := range partitions {
 		config := jetstream.StreamConfig{Name: fmt.Sprint("S", i), Subjects: []string{fmt.Sprintf("bench.%d.>", i)}, Replicas: 3, Storage: jetstream.FileStorage}

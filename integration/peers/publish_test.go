@@ -19,6 +19,7 @@ const partitions = 3
 type system struct {
 	name      string
 	processes []*process
+	addrs     []string // of the nodes' clients
 	published atomic.Int64
 
 	// publish stores an event, and returns when it is acknowledged. The clients of

@@ -43,7 +43,7 @@ func startPushd(b *testing.B, name, binary string) *pushdTrio {
 		if i == 0 {
 			first, s.seed, join = addr, gossip, []string{"join", gossip}
 		}
-		s.processes = append(s.processes, node)
+		s.processes, s.addrs = append(s.processes, node), append(s.addrs, addr)
 		c, err := client.New(client.Options{Servers: []string{"http://" + addr}})
 		if err != nil {
 			b.Fatal(err)
