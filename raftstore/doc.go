@@ -43,5 +43,5 @@
 // lock order is group, then wal. The transport has one reader and one writer for each connection. They never wait for a
 // group: if a group can not keep up, its requests are refused. StateMachine calls for one group never overlap.
 //
-// DESIGN.md has the formats, the reasons, the rejected alternatives and the measurements.
+// DESIGN.md has the formats, the reasons and the rejected alternatives.
 package raftstore
