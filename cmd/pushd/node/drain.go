@@ -85,6 +85,7 @@ func (p *probes) waiting(now time.Time) bool {
 func (n *Node) Stop(ctx context.Context) {
 	n.once.Do(func() {
 		n.stopping.Store(true)
+		n.broker.SuspendCommitInterval()
 		n.gossip.Drain()
 		drained, done := context.WithCancel(ctx)
 		var wg sync.WaitGroup
