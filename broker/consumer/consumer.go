@@ -29,6 +29,8 @@ type State struct {
 
 	Gaps    []protocol.Gap // that no pull has reported yet
 	Partial bool           // Open lists only what has changed since the previous state; never set in a state that was read
+
+	Redelivery Redelivery // zero unless the consumer reads dead letters
 }
 
 // OpenEvent is an event at or before the floor that the consumer has not finished. If workers pull the events, First
@@ -86,8 +88,9 @@ const (
 
 // Sections that may follow the open events, since peer protocol 8.
 const (
-	sectionGaps  = 1
-	sectionPatch = 2 // a later, partial state
+	sectionGaps       = 1
+	sectionPatch      = 2 // a later, partial state
+	sectionRedelivery = 3
 )
 
 // statusBits is how far the encoded number of tries is shifted. Nodes of older releases store an HTTP status in the
@@ -108,7 +111,7 @@ func AppendState(dst []byte, s *State) []byte {
 	for _, g := range s.Gaps {
 		dst = wire.AppendBytes(wire.AppendUvarints(wire.AppendBytes(dst, g.Topic), g.Epoch, g.From, g.To), g.Reason)
 	}
-	return dst
+	return appendRedelivery(dst, &s.Redelivery)
 }
 
 func appendOpenEvent(dst []byte, o *OpenEvent, last uint64) []byte {
@@ -171,6 +174,10 @@ func readState(r *wire.BinaryReader) (s State, err error) {
 		for range r.Count(MaxGaps, 5) {
 			s.Gaps = append(s.Gaps, protocol.Gap{Topic: r.Text(protocol.MaxTopicBytes), Epoch: r.Uvarint(), From: r.Uvarint(), To: r.Uvarint(), Reason: protocol.GapReason(r.Text(maxIDBytes))})
 		}
+	}
+	if rest := r.Rest(); len(rest) > 0 && rest[0] == sectionRedelivery {
+		r.Byte()
+		s.Redelivery = readRedelivery(r)
 	}
 	return s, r.Err()
 }

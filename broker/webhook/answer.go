@@ -46,6 +46,12 @@ type result struct {
 	unconcealed *result // for admins; nil: nothing is concealed
 }
 
+// blamesEvent reports whether the endpoint has looked at the event and refused it. Other 4xx, like 500, can also mean
+// that it refuses everything.
+func (r *result) blamesEvent() bool {
+	return r.verdict == malformed || r.verdict == refusedForGood || r.verdict == failed && (r.status == http.StatusBadRequest || r.status == http.StatusConflict)
+}
+
 // interpretAnswer returns what an HTTP answer means. Only 2xx is success, whatever the body says.
 func interpretAnswer(status int, h http.Header, now time.Time) (r result) {
 	r.status = status

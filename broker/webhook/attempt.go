@@ -20,16 +20,21 @@ type job struct {
 	ctx    context.Context // ends when this node no longer leads the partition
 
 	endpoint *endpoint
-	to       *target // the registration when the request began
-	host     *host
+	to       *target  // the registration when the request began
+	pools    [3]*pool // in which the request has a slot
 	attempt  int
+	replay   bool
 	gaps     bool // the endpoint has to be told of gaps
 }
 
 // send makes a request to a webhook's endpoint. If the webhook has an owner, who can read the result in many places,
 // the result does not describe the operator's network.
 func (d *Dispatcher) send(ctx context.Context, method string, to *target, o *outgoing) result {
-	r := d.exchange(o.request(ctx, method, to, d.now()))
+	transport := d.transport
+	if to.hook.Spec.Owner == "" && d.adminTransport != nil {
+		transport = d.adminTransport
+	}
+	r := d.exchange(transport, o.request(ctx, method, to, d.now()))
 	if to.hook.Spec.Owner == "" || r.verdict == delivered {
 		return r
 	}
@@ -38,11 +43,11 @@ func (d *Dispatcher) send(ctx context.Context, method string, to *target, o *out
 
 // exchange sends a request and reads the answer. Once there is a status, it decides, even if the rest can not be
 // read.
-func (d *Dispatcher) exchange(req *http.Request) (r result) {
+func (d *Dispatcher) exchange(transport http.RoundTripper, req *http.Request) (r result) {
 	began := d.now()
 	defer func() { r.at, r.took = began, d.now().Sub(began) }()
 	req.Header["Webhook-Request-Origin"] = []string{d.options.Origin} // HTTP 1.1 Web Hooks for Event Delivery §4.1.2
-	resp, err := d.transport.RoundTrip(req)
+	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return noAnswer(err)
 	}
@@ -81,12 +86,17 @@ func (d *Dispatcher) attempt(j job) (*broker.Record, result) {
 		return nil, result{verdict: unread, reason: err.Error(), at: d.now()}
 	case record == nil:
 		return nil, result{verdict: vanished, at: d.now()}
-	case !j.to.wants(record):
+	}
+	event := j.reader.original(record)
+	if !j.to.wants(event) {
 		return record, result{verdict: filtered, at: d.now()}
 	}
 	ctx, cancel := context.WithTimeout(j.ctx, attemptTimeout)
 	defer cancel()
-	o := outgoingEvent(j.to.hook.Spec.Format, record)
+	o := outgoingEvent(j.to.hook.Spec.Format, event)
+	if event != record {
+		o.id = j.reader.messageID(record)
+	}
 	if err := d.formats.apply(&o, &j.to.hook.Spec); errors.Is(err, errSkipped) {
 		return record, result{verdict: filtered, at: d.now()}
 	} else if err != nil {
@@ -95,9 +105,9 @@ func (d *Dispatcher) attempt(j job) (*broker.Record, result) {
 	o.header["Pushd-Attempt"] = []string{strconv.Itoa(j.attempt)}
 	var gap protocol.Gap
 	if j.gaps {
-		gap = d.gapHeader(j.endpoint, record.Topic, o.header)
+		gap = d.gapHeader(j.endpoint, event.Topic, o.header)
 	}
-	if j.reader.until != 0 {
+	if j.replay {
 		o.header["Pushd-Replay"] = []string{"1"}
 	}
 	span := d.startSpan(ctx, o.header)
@@ -106,7 +116,7 @@ func (d *Dispatcher) attempt(j job) (*broker.Record, result) {
 	if r.status == 0 && j.ctx.Err() != nil {
 		r.verdict = canceled
 	}
-	endSpan(span, j, record, &r)
+	endSpan(span, j, event, &r)
 	return record, r
 }
 

@@ -7,8 +7,11 @@ import (
 
 // breaker keeps a node from asking a failing endpoint over and over. After some failures in a row it opens: then
 // single probes are sent, with growing pauses. After two probes that succeed it closes. It looks at no clock.
+//
+// A rejection is a failure that may be the event's fault, such as a 500. Rejections do not count while the endpoint is
+// known to tell events apart: it has accepted a new event after rejecting another, or its status blames the event.
 type breaker struct {
-	failures int      // in a row
+	failures int      // in a row, of those that count
 	blamed   int      // failures that are certainly the endpoint's fault, not the event's
 	messages []uint64 // different events that failed, up to breakerMessages
 	open     bool
@@ -16,34 +19,54 @@ type breaker struct {
 	probes   int // failed probes since it opened
 	probeAt  time.Time
 	good     int // successful probes since the last failure
+
+	rejecting      bool      // the latest result is a rejection
+	failedAt       time.Time // of the latest failure that counts
+	rejectedSince  time.Time // of the first rejection that no later result has explained; zero: none
+	selectiveUntil time.Time // rejections do not count before this
 }
 
-// success notes a success, and reports whether the breaker has closed.
-func (b *breaker) success() (closed bool) {
-	if b.open {
-		if b.good++; b.good < 2 {
-			b.probeAt = time.Time{}
-			return false
-		}
-		closed = true
+// success notes a successful request and when it began, and reports whether the breaker has closed. An event that
+// succeeds after it has failed shows that the failure was the endpoint's.
+func (b *breaker) success(began time.Time, failedBefore bool) (closed bool) {
+	var next breaker
+	switch {
+	case !failedBefore && !b.rejectedSince.IsZero() && !began.Before(b.rejectedSince):
+		next.selectiveUntil = began.Add(selectiveFor)
+	case b.open && b.good == 0:
+		b.good, b.probeAt, b.rejecting, b.rejectedSince = 1, time.Time{}, false, time.Time{}
+		return false
+	case !failedBefore:
+		next.rejectedSince, next.selectiveUntil = b.rejectedSince, b.selectiveUntil
 	}
-	*b = breaker{}
+	closed, *b = b.open, next
 	return closed
 }
 
-// failure notes a failed request and when it began and ended.
-func (b *breaker) failure(message uint64, blamed bool, began, ended time.Time) {
-	b.failures++
-	b.good = 0
-	if blamed {
-		b.blamed++
+// failure notes a failed request, and reports whether it counts against the endpoint. suspect says that the event
+// has failed before, while the endpoint accepted others.
+func (b *breaker) failure(message uint64, r *result, suspect bool) (counts bool) {
+	ended := r.at.Add(r.took)
+	if r.blamesEvent() {
+		*b = breaker{selectiveUntil: ended.Add(selectiveFor)}
 	}
+	if b.rejecting = !r.blamed; r.blamed {
+		b.blamed++
+		b.rejectedSince = time.Time{}
+	} else if b.rejectedSince.IsZero() {
+		b.rejectedSince = ended
+	}
+	if b.rejecting && !b.open && (suspect || ended.Before(b.selectiveUntil)) {
+		return false
+	}
+	b.failures++
+	b.good, b.failedAt = 0, ended
 	if len(b.messages) < breakerMessages && !slices.Contains(b.messages, message) {
 		b.messages = append(b.messages, message)
 	}
 	switch {
-	case b.open && began.Before(b.openedAt):
-		return // it is no probe: it began before the breaker opened
+	case b.open && (r.at.Before(b.openedAt) || r.at.UnixMilli() < b.probeAt.UnixMilli()):
+		return true // it began before the breaker opened, or was an early probe
 	case b.open:
 		b.probes++
 	case b.failures >= breakerFailures && (b.blamed >= breakerFailures || len(b.messages) >= breakerMessages):
@@ -52,7 +75,17 @@ func (b *breaker) failure(message uint64, blamed bool, began, ended time.Time) {
 	if b.open {
 		b.probeAt = ended.Add(jitter(min(firstProbe<<min(b.probes, 10), maxProbe)))
 	}
+	return true
 }
 
-// lastFailed reports whether the last answer was a failure.
+// nextProbe returns when an open breaker allows a request, in milliseconds since 1970. An endpoint that rejects events
+// may accept one that it has not seen, so such an event is probed early.
+func (b *breaker) nextProbe(untried func() bool) int64 {
+	if early := b.failedAt.Add(earlyProbe); b.rejecting && early.Before(b.probeAt) && untried() {
+		return early.UnixMilli()
+	}
+	return b.probeAt.UnixMilli()
+}
+
+// lastFailed reports whether a failure has counted since the last success.
 func (b *breaker) lastFailed() bool { return b.failures > 0 }

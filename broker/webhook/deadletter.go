@@ -29,6 +29,7 @@ type deadLetters struct {
 	lastError string
 	at        time.Time
 	records   []*broker.Record
+	until     uint64 // of the reader when the batch was stored, which identifies a redelivery
 }
 
 // deadBatchOf returns an empty batch that cites the endpoint's current condition.
@@ -57,7 +58,7 @@ func (b *deadLetters) copy(places []broker.Place) (records []*broker.Record, err
 		if records = append(records, record); record == nil {
 			continue
 		}
-		if b.to.wants(record) {
+		if b.to.wants(b.reader.original(record)) {
 			b.records = append(b.records, record)
 		}
 		if size += len(record.Data); size >= deadBatchBytes {
@@ -67,19 +68,19 @@ func (b *deadLetters) copy(places []broker.Place) (records []*broker.Record, err
 	return records, b.store()
 }
 
-// store publishes the batch. A dead letter's id is the event's webhook-id, so a retry is deduplicated.
+// store publishes the batch.
 func (b *deadLetters) store() error {
 	if len(b.records) == 0 {
 		return nil
 	}
+	d := b.reader.lead.d
+	d.mu.Lock()
+	b.until = b.reader.until
+	d.mu.Unlock()
 	list := make([]protocol.Publish, len(b.records))
 	for i, record := range b.records {
-		e := record.Event
-		e.Topic, e.ID = deadTopic+b.to.hook.ID, messageID(&record.Event)
-		e.Headers = deadHeaders(&record.Event, &result{reason: b.lastError, at: b.at}, b.reason)
-		list[i].Event = e
+		list[i].Event = b.letterOf(record)
 	}
-	d := b.reader.lead.d
 	ctx, cancel := context.WithTimeout(d.running, saveTimeout)
 	defer cancel()
 	results := d.broker.PublishBatch(ctx, list)
@@ -101,7 +102,7 @@ func (b *deadLetters) store() error {
 // warnIfFull logs, once a minute, that the dead-letter topic has reached nine tenths of its count or size limit.
 func (b *deadLetters) warnIfFull(ctx context.Context) {
 	d, e := b.reader.lead.d, b.reader.endpoint
-	info, err := d.broker.Topic(ctx, deadTopic+b.to.hook.ID)
+	info, err := d.broker.Topic(ctx, deadTopicOf(b.to.hook))
 	if err != nil {
 		return
 	}
@@ -126,8 +127,8 @@ func (b *deadLetters) announce() {
 	if len(b.records) == 0 {
 		return
 	}
-	first := b.records[0]
-	b.reader.lead.d.notifyOnce(b.reader.endpoint, stateDead, b.to.hook.ID+"/"+messageID(&first.Event), map[string]any{
+	first := b.reader.original(b.records[0])
+	b.reader.lead.d.notifyOnce(b.reader.endpoint, stateDead, b.to.hook.ID+"/"+b.letterOf(b.records[0]).ID, map[string]any{
 		"topic": first.Topic, "offset": first.Offset, "event_id": first.ID, "reason": b.reason, "error": b.lastError, "count": len(b.records),
 	})
 }

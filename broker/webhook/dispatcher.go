@@ -57,6 +57,7 @@ type Options struct {
 	Formats map[string]Format
 
 	AllowPrivate bool                      // requests may go to any address
+	AllowHosts   []string                  // private hosts and CIDRs that webhooks without an owner may reach, see [CheckAllowHosts]
 	AllowHTTP    bool                      // URLs may begin with http://
 	NoVerify     bool                      // endpoints get events without having agreed to them
 	Proxy        string                    // URL of an HTTP proxy for all requests, see [CheckProxy]; "" means none
@@ -79,6 +80,9 @@ type Dispatcher struct {
 	confirmer confirmer
 	transport http.RoundTripper
 
+	allowed        allowList
+	adminTransport http.RoundTripper // for webhooks without an owner, so that no owner reuses their connections; nil: transport
+
 	running context.Context
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
@@ -90,12 +94,13 @@ type Dispatcher struct {
 	catalog   *catalog.Catalog // the endpoints were made from it
 	keyed     bool             // and this node had the key for their secrets
 	endpoints map[string]*endpoint
-	hosts     map[string]*host
+	hosts     map[string]*pool
 	led       map[uint16]*leadership
 	ready     []*endpoint // endpoints that may have something to send; each is in it once
 	sleeping  map[*endpoint]int64
-	inFlight  int
-	troubled  int // requests under way to endpoints whose last answer was a failure
+	slots     pool    // all requests
+	troubled  pool    // requests to failing endpoints
+	freed     []*pool // in which a slot was released while endpoints wait
 	logged    int
 	verifying map[string]*verification
 	counters  Stats // those that count since this node started
@@ -105,8 +110,9 @@ type Dispatcher struct {
 func New(o Options) *Dispatcher {
 	d := &Dispatcher{
 		options: o, broker: o.Broker, node: o.Node, log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)), now: o.Now, formats: o.Formats,
-		endpoints: map[string]*endpoint{}, hosts: map[string]*host{}, led: map[uint16]*leadership{},
+		endpoints: map[string]*endpoint{}, hosts: map[string]*pool{}, led: map[uint16]*leadership{},
 		catalog: &catalog.Catalog{}, sleeping: map[*endpoint]int64{}, verifying: map[string]*verification{},
+		slots: pool{limit: maxPerNode}, troubled: pool{limit: maxTroubled},
 	}
 	if d.now == nil {
 		d.now = time.Now
@@ -123,13 +129,10 @@ func New(o Options) *Dispatcher {
 	d.confirmer = confirmer{d: d, turn: make(chan struct{}, 1)}
 	d.guard = guard{private: o.AllowPrivate, own: o.Own}
 	d.options.Origin = cmp.Or(input.Trim(o.Origin), origin)
-	switch {
-	case o.Transport != nil:
-		d.transport = o.Transport
-	case o.Proxy != "":
-		d.transport = newProxyTransport(d.guard, o.Proxy, o.TLS)
-	default:
-		d.transport = d.guard.transport(nil, o.TLS)
+	d.transport = d.newTransport(d.guard)
+	if len(o.AllowHosts) > 0 {
+		d.allowed, _ = parseAllowList(o.AllowHosts) // an invalid entry allows nothing
+		d.adminTransport = d.newTransport(d.guardOf(""))
 	}
 	d.running, d.stop = context.WithCancel(context.Background())
 	d.wg.Go(d.run)
@@ -144,8 +147,10 @@ func (d *Dispatcher) Close() {
 	d.mu.Unlock()
 	d.stop()
 	d.wg.Wait()
-	if t, ok := d.transport.(interface{ CloseIdleConnections() }); ok {
-		t.CloseIdleConnections()
+	for _, transport := range []http.RoundTripper{d.transport, d.adminTransport} {
+		if t, ok := transport.(interface{ CloseIdleConnections() }); ok {
+			t.CloseIdleConnections()
+		}
 	}
 }
 
@@ -203,16 +208,11 @@ func (d *Dispatcher) next() (job, bool) {
 		return job{}, false
 	}
 	now := d.now()
-	for len(d.ready) > 0 && d.inFlight < maxPerNode {
-		e := d.ready[0]
-		d.ready[0] = nil
-		d.ready = d.ready[1:]
-		e.queued = false
+	for e := d.nextEndpoint(); e != nil; e = d.nextEndpoint() {
 		if j, ok := d.start(e, now); ok {
 			d.enqueue(e)
 			return j, true
 		}
-		d.wakeWaiting(e.host) // another endpoint at this host may use the slot
 	}
 	return job{}, false
 }
@@ -223,19 +223,20 @@ func (d *Dispatcher) start(e *endpoint, now time.Time) (job, bool) {
 	if !e.active() || e.inFlight >= e.allowed(partitions) {
 		return job{}, false // a request that ends enqueues the endpoint again
 	}
-	troubled := e.breaker.lastFailed()
-	if at := e.pausedUntil(now); at != 0 || troubled && d.troubled >= maxTroubled {
+	if at := e.pausedUntil(now); at != 0 {
 		d.sleeping[e] = at
+		d.readAhead(e)
 		return job{}, false
 	}
-	if e.host.inFlight >= maxPerHost {
-		e.host.wait(e)
-		return job{}, false
+	pools := d.poolsOf(e)
+	for _, p := range pools {
+		if p != nil && !p.admits(e) {
+			p.wait(e)
+			return job{}, false
+		}
 	}
 	n, it := e.nextItem(now)
-	for _, other := range e.readers {
-		d.readOn(other)
-	}
+	d.readAhead(e)
 	if it == nil {
 		if at := e.due(); at != 0 {
 			d.sleeping[e] = at
@@ -245,13 +246,20 @@ func (d *Dispatcher) start(e *endpoint, now time.Time) (job, bool) {
 	e.bucket.rate = e.rate * e.share(partitions)
 	e.bucket.use()
 	e.inFlight++
-	e.host.inFlight++
-	d.inFlight++
 	n.lead.inFlight++
-	if it.troubled = troubled; troubled {
-		d.troubled++
+	for _, p := range pools {
+		if p != nil {
+			p.add(e.hook.Spec.Owner, 1)
+		}
 	}
-	return job{reader: n, item: it, ctx: n.lead.ctx, endpoint: e, to: e.target, host: e.host, attempt: it.tries, gaps: len(e.gaps) > 0}, true
+	return job{reader: n, item: it, ctx: n.lead.ctx, endpoint: e, to: e.target, pools: pools, attempt: it.tries, replay: n.until != 0, gaps: len(e.gaps) > 0}, true
+}
+
+// readAhead fills the readers of an endpoint. d.mu is held.
+func (d *Dispatcher) readAhead(e *endpoint) {
+	for _, n := range e.readers {
+		d.readOn(n)
+	}
 }
 
 // wakeSleepers enqueues the endpoints whose time has come, and starts the expiry passes that are due.

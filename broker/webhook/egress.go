@@ -48,16 +48,12 @@ func openInternet(addr netip.Addr) bool {
 		}
 		list = refused6
 	}
-	for _, p := range list {
-		if p.Contains(addr) {
-			return false
-		}
-	}
-	return addr.IsValid()
+	return addr.IsValid() && !within(list, addr)
 }
 
 // guard decides where requests may go.
 type guard struct {
+	allowed allowList
 	private bool                      // requests may go to any address
 	own     func(netip.AddrPort) bool // reports whether an address is a node of the cluster, which is never allowed; nil: none is
 }
@@ -67,10 +63,33 @@ func (g guard) check(at netip.AddrPort) error {
 	if g.own != nil && g.own(at) {
 		return fmt.Errorf("%w: %s is a node of this cluster", errBlocked, at)
 	}
-	if !g.private && !openInternet(at.Addr()) {
-		return fmt.Errorf("%w: %s is not a public address (a node may allow it with --webhook-allow-private)", errBlocked, at)
+	switch addr := at.Addr(); {
+	case g.private:
+	case within(unlistable, addr):
+		return fmt.Errorf("%w: %s is not a public address, and --webhook-allow-host does not apply to metadata, link-local and reserved ones", errBlocked, at)
+	case !openInternet(addr) && !within(g.allowed.networks, addr):
+		return fmt.Errorf("%w: %s is not a public address (allow it with --webhook-allow-host, or in development with --webhook-allow-private)", errBlocked, at)
 	}
 	return nil
+}
+
+// guardOf returns the guard for the webhooks of an owner. The allow list applies only to those without one.
+func (d *Dispatcher) guardOf(owner string) guard {
+	g := d.guard
+	if owner == "" {
+		g.allowed = d.allowed
+	}
+	return g
+}
+
+func (d *Dispatcher) newTransport(g guard) http.RoundTripper {
+	switch o := &d.options; {
+	case o.Transport != nil:
+		return o.Transport
+	case o.Proxy != "":
+		return newProxyTransport(g, o.Proxy, o.TLS)
+	}
+	return g.transport(nil, d.options.TLS)
 }
 
 // control checks the address that is about to be connected to. It runs after name resolution, so a name can not
@@ -94,8 +113,12 @@ func (g guard) transport(resolver *net.Resolver, secure *tls.Config) *http.Trans
 	if secure == nil {
 		secure = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		name, _, _ := net.SplitHostPort(address) // the dialer reports a malformed address
+		return g.forHost(name).dialer(resolver).DialContext(ctx, network, address)
+	}
 	return &http.Transport{
-		Proxy: nil, DialContext: g.dialer(resolver).DialContext, TLSHandshakeTimeout: connectTimeout, TLSClientConfig: secure.Clone(),
+		Proxy: nil, DialContext: dial, TLSHandshakeTimeout: connectTimeout, TLSClientConfig: secure.Clone(),
 		MaxIdleConns: 4 * maxPerNode, MaxIdleConnsPerHost: idlePerHost, IdleConnTimeout: idleTimeout,
 		DisableCompression: true, ForceAttemptHTTP2: true, MaxResponseHeaderBytes: maxAnswerHead,
 	}

@@ -74,7 +74,7 @@ func postThrough(t *testing.T, transport http.RoundTripper, url string) result {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return d.exchange(req)
+	return d.exchange(d.transport, req)
 }
 
 // dryDial returns the verdict of the default guard's dialer on an address. It never connects, even if the guard is broken.

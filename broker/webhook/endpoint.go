@@ -27,7 +27,8 @@ type target struct {
 // guards it.
 type endpoint struct {
 	*target
-	host      *host
+	host      *pool // shared by the endpoints at hostName
+	hostName  string
 	readers   []*reader
 	turn      int
 	inFlight  int
@@ -42,31 +43,16 @@ type endpoint struct {
 	stopping  bool // disabled on this node, and soon in the catalog
 	asking    bool // whether requests of other nodes succeed
 	queued    bool // is in Dispatcher.ready
-	waits     bool // is in host.waiting
+	waits     bool // is in a pool's queue
 	log       attemptLog
 
-	gaps      map[string]protocol.Gap // by topic: a gap that the topic's next event has to tell the endpoint of
-	stats     protocol.WebhookStats   // of this node, since it began to send to the endpoint
-	lastError string
-	lastGood  time.Time
-	deadFull  time.Time // when a full dead-letter topic was last logged
-	concealed time.Time // when a failure that is concealed from the owner was last logged
-}
-
-// host is one host and port. All endpoints there share its limit.
-type host struct {
-	name      string
-	endpoints int // at this host
-	inFlight  int
-	waiting   []*endpoint
-}
-
-// wait has an endpoint wait for its turn at the host.
-func (h *host) wait(e *endpoint) {
-	if !e.waits {
-		e.waits = true
-		h.waiting = append(h.waiting, e)
-	}
+	gaps        map[string]protocol.Gap // by topic: a gap that the topic's next event has to tell the endpoint of
+	stats       protocol.WebhookStats   // of this node, since it began to send to the endpoint
+	lastError   string
+	lastGood    time.Time
+	deadFull    time.Time // when a full dead-letter topic was last logged
+	deadRemoved time.Time // when the removal of dead letters was last reported
+	concealed   time.Time // when a failure that is concealed from the owner was last logged
 }
 
 func newTarget(w *catalog.Webhook, key []byte) (*target, error) {
@@ -153,7 +139,7 @@ func (e *endpoint) allowed(partitions int) int {
 func (e *endpoint) pausedUntil(now time.Time) int64 {
 	at := e.hold
 	if e.breaker.open {
-		at = max(at, e.breaker.probeAt.UnixMilli())
+		at = max(at, e.breaker.nextProbe(e.hasUntried))
 	}
 	at = max(at, e.bucket.ready(now))
 	if at <= now.UnixMilli() {
@@ -163,7 +149,13 @@ func (e *endpoint) pausedUntil(now time.Time) int64 {
 }
 
 // nextItem returns the next event to send. The readers take turns. Beside others, a replay gets one turn of some.
+// After a rejection, an untried event goes first: good events must not wait behind many bad ones.
 func (e *endpoint) nextItem(now time.Time) (*reader, *item) {
+	if e.breaker.rejecting {
+		if n, it := e.leastSuspect(); it != nil {
+			return n, n.take(slices.Index(n.ready, it))
+		}
+	}
 	e.turn++
 	live := e.turn%replayTurns != 0
 	for range 2 {
@@ -206,10 +198,10 @@ func (e *target) signing(now time.Time) []secret {
 }
 
 // noteSuccess notes a successful request. It reports whether the owner has to be told that the endpoint works again.
-func (e *endpoint) noteSuccess(now time.Time) (recovered bool) {
+func (e *endpoint) noteSuccess(now time.Time, it *item) (recovered bool) {
 	e.limit = min(2*e.limit, maxConcurrency)
 	recovered = e.notified && !e.breaker.open
-	if e.breaker.success() {
+	if e.breaker.success(now, it.first != 0) {
 		e.limit, recovered = 1, e.notified
 	}
 	if recovered {
@@ -225,9 +217,8 @@ func (e *endpoint) noteError(at time.Time, text string) {
 }
 
 // noteFailure notes a failed request.
-func (e *endpoint) noteFailure(r *result, message uint64) {
+func (e *endpoint) noteFailure(r *result, it *item, message uint64) {
 	ms, ended := r.at.UnixMilli(), r.at.Add(r.took)
-	e.limit = 1
 	e.noteError(r.at, r.reason)
 	if e.failing == 0 {
 		e.failing = ms
@@ -237,7 +228,13 @@ func (e *endpoint) noteFailure(r *result, message uint64) {
 	} else if e.blocked == 0 {
 		e.blocked = ms
 	}
-	e.breaker.failure(message, r.blamed, r.at, ended)
+	e.limit = min(2*e.limit, maxConcurrency)
+	overtaken := it.first != 0 && it.first <= e.lastGood.UnixMilli()
+	if e.breaker.failure(message, r, it.suspect || overtaken) {
+		e.limit = 1
+	} else {
+		it.suspect = true
+	}
 	if r.verdict == throttled {
 		if ms >= e.hold { // a request that was under way when another was throttled does not count again
 			e.throttles++

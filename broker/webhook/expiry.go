@@ -24,7 +24,7 @@ type expirer struct {
 	running  bool
 	next     time.Time // of the next pass
 	warned   time.Time // when a failure was last logged; belongs to the running pass
-	queued   int       // total length of the readers' removed lists
+	queued   usage     // lengths of the readers' removed lists
 }
 
 // expiryTask is the work of one pass for one reader.
@@ -75,7 +75,7 @@ func (x *expirer) plan() (tasks []expiryTask) {
 		if !n.scan.isFor(x.policies, n.endpoint.target) {
 			n.scan = nil
 		}
-		if n.tail && len(n.open) == 0 && len(n.removed) == 0 {
+		if n.redelivery != nil || n.tail && len(n.open) == 0 && len(n.removed) == 0 {
 			continue
 		}
 		if n.scan == nil {
@@ -208,6 +208,7 @@ func (x *expirer) finish(n *reader, records []*broker.Record) {
 // events, because afterwards they look like delivered ones. d.mu is held.
 func (x *expirer) noteRemovals() {
 	removed := broker.ExpiryOf(x.partition()).TakeRemoved()
+	x.d.reportRemovedLetters(x.lead, removed)
 	for _, at := range removed {
 		for _, n := range x.lead.matcher.readersOf(at.Topic) {
 			it := n.open[at.Position]
@@ -223,12 +224,15 @@ func (x *expirer) noteRemovals() {
 	}
 }
 
-// queue adds a removed event to those that await their dead letter. If the queue is full, only the gap is reported. d.mu
-// is held.
+// queue adds a removed event to those that await their dead letter. If the owner's share of the queue is full, only the
+// gap is reported. d.mu is held.
 func (x *expirer) queue(n *reader, at broker.Place) {
-	if !n.ended && x.queued < maxSalvaged && !strings.HasPrefix(at.Topic, deadTopic) {
+	if len(n.removed) == 0 {
+		n.removedFor = n.endpoint.hook.Spec.Owner
+	}
+	if !n.ended && x.queued.allows(n.removedFor, maxSalvaged) && !strings.HasPrefix(at.Topic, deadTopic) {
 		n.removed = append(n.removed, at)
-		x.queued++
+		x.queued.add(n.removedFor, 1)
 	}
 }
 
@@ -240,7 +244,7 @@ func (x *expirer) flush(ctx context.Context) {
 		x.d.mu.Lock()
 		x.next = time.Time{}
 		x.startIfDue(time.Now())
-		queued := x.queued
+		queued := x.queued.total
 		x.d.mu.Unlock()
 		if queued == 0 || !broker.Pause(ctx, findPeriod) {
 			return
@@ -257,7 +261,7 @@ func (x *expirer) salvage(t expiryTask) (left bool, err error) {
 	if err != nil || n.ended {
 		return false, err
 	}
-	x.queued -= len(records)
+	x.queued.add(n.removedFor, -len(records))
 	if n.removed = n.removed[len(records):]; len(n.removed) == 0 {
 		n.removed = nil
 	}

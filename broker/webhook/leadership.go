@@ -165,6 +165,10 @@ func (l *leadership) offer(n *reader, at broker.Place, fell map[*reader]uint64) 
 
 // readOn reads the log for a reader that is not at its end, as far as the reader has room. d.mu is held.
 func (d *Dispatcher) readOn(n *reader) {
+	if n.redelivery != nil {
+		d.readLetters(n)
+		return
+	}
 	if n.done() && !n.ended { // saving the final state removes the replay
 		n.markChanged()
 		n.lead.changed(0, 0)

@@ -10,7 +10,7 @@ const (
 	maxTroubled        = 128 // of those, to endpoints whose last answer was a failure
 	window             = 64  // events that a reader is done with and whose progress is not replicated
 	minReadAhead       = 16  // open events of a reader; more with more concurrency
-	maxFailing         = 1024
+	reserveShare       = 4   // this fraction of a shared pool is only for endpoints without a request in flight
 	offerEvents        = 512 // new events that are offered at once
 
 	saveSettles  = 256                    // events that readers of a partition are done with, after which progress is replicated at once
@@ -46,6 +46,8 @@ const (
 	breakerMessages = 3                  // of so many events, unless the failures are plainly the endpoint's
 	firstProbe      = 5 * time.Second    // after the breaker opened; doubles
 	maxProbe        = 5 * time.Minute    // between probes
+	earlyProbe      = 2 * time.Second    // between probes of untried events, after a rejection
+	selectiveFor    = time.Minute        // rejections do not count after the endpoint has told events apart
 	failingEvent    = 5 * time.Minute    // of failures until one is told of them
 	disableAfter    = 5 * 24 * time.Hour // of nothing but failures
 	blockedDisable  = time.Hour          // of nothing but addresses that are not allowed
@@ -104,4 +106,9 @@ const (
 	maxReplays    = 8 // in progress per webhook
 	changeTries   = 8 // of a change that conflicts with concurrent ones
 	replayTurns   = 4 // one of so many requests is a replay's while there are others
+
+	redeliverySuffix = replaySuffix + "-dead"
+	redeliverTimeout = 10 * time.Second // for the leader of the dead letters to confirm a request
+	redeliveryAhead  = 128              // dead letters that are ready to be sent
+	maxRemembered    = 64 << 10         // webhook-ids that a redelivery sends only once
 )

@@ -21,7 +21,7 @@ func (d *Dispatcher) Stats() Stats {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := d.counters
-	s.InFlight, s.Endpoints = d.inFlight, len(d.endpoints)
+	s.InFlight, s.Endpoints = d.slots.total, len(d.endpoints)
 	for _, e := range d.endpoints {
 		if e.hook.Spec.Owner != "" {
 			s.Owned++

@@ -16,6 +16,8 @@ type question struct {
 	Digest   bool   `json:"digest,omitempty"`   // asks for reply.Digest
 	// Attempts says which attempts to list; nil: none.
 	Attempts *protocol.WebhookAttemptQuery `json:"list_attempts,omitempty"`
+	// Redeliver is the start of a redelivery, "" for the remaining dead letters; nil: none.
+	Redeliver *string `json:"redeliver,omitempty"`
 }
 
 // reply is what one node knows of a webhook.
@@ -28,6 +30,8 @@ type reply struct {
 	Stats     protocol.WebhookStats     `json:"stats"`
 	Attempts  []protocol.WebhookAttempt `json:"attempts,omitempty"`
 	Leads     []uint16                  `json:"leads,omitempty"` // partitions that the node leads and where it uses the revision
+
+	Redelivering bool `json:"redelivering,omitempty"` // the node has replicated the request
 }
 
 // Answer answers another node's question.
@@ -45,6 +49,9 @@ func (d *Dispatcher) answer(q question) (r reply) {
 	}
 	if q.Revision != 0 {
 		r.Leads = d.awaitRevision(q.ID, q.Revision)
+	}
+	if q.Redeliver != nil {
+		r.Redelivering = d.startRedelivery(q.ID, *q.Redeliver)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

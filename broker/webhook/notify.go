@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -69,7 +67,7 @@ func (d *Dispatcher) notifyOnce(e *endpoint, kind, id string, detail map[string]
 // storeDeadLetter dead-letters an event after its last attempt, and reports whether that succeeded. Only then is the
 // event finished, so a dead letter may be stored twice but is never missing.
 func (d *Dispatcher) storeDeadLetter(j job, record *broker.Record, r *result, why string) bool {
-	if record.Topic == deadTopic+j.to.hook.ID {
+	if record.Topic == deadTopicOf(j.to.hook) && j.reader.redelivery == nil {
 		return true // the event is a dead letter itself
 	}
 	b := deadLetters{reader: j.reader, to: j.to, reason: why, lastError: r.reason, at: r.at, records: []*broker.Record{record}}
@@ -81,29 +79,6 @@ func (d *Dispatcher) storeDeadLetter(j job, record *broker.Record, r *result, wh
 	defer d.mu.Unlock()
 	b.announce()
 	return true
-}
-
-// deadHeaders returns what happened to an event, and the event's own headers as far as there is room.
-func deadHeaders(e *protocol.Event, r *result, why string) []protocol.Header {
-	list := []protocol.Header{
-		{Name: "pushd-dead-error", Value: shorten(strings.Map(printable, r.reason), 300)},
-		{Name: "pushd-dead-event-id", Value: e.ID},
-		{Name: "pushd-dead-offset", Value: strconv.FormatUint(e.Offset, 10)},
-		{Name: "pushd-dead-reason", Value: why},
-		{Name: "pushd-dead-time", Value: r.at.UTC().Format(time.RFC3339Nano)},
-		{Name: "pushd-dead-topic", Value: e.Topic},
-	}
-	size := 0
-	for _, h := range list {
-		size += len(h.Name) + len(h.Value)
-	}
-	for _, h := range e.Headers {
-		if size += len(h.Name) + len(h.Value); size > protocol.MaxHeaderBytes || len(list) >= protocol.MaxHeaders {
-			break
-		}
-		list = append(list, h)
-	}
-	return list
 }
 
 func printable(r rune) rune {

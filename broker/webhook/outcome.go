@@ -64,7 +64,7 @@ func (d *Dispatcher) noteAnswer(j job, record *broker.Record, r *result) (given 
 		if e.gaps[r.gap.Topic] == r.gap {
 			delete(e.gaps, r.gap.Topic)
 		}
-		if e.noteSuccess(r.at) {
+		if e.noteSuccess(r.at, it) {
 			d.notify(e, stateRecovered, r.at, nil)
 		}
 	} else {
@@ -73,7 +73,7 @@ func (d *Dispatcher) noteAnswer(j job, record *broker.Record, r *result) (given 
 	}
 	e.stats.Add(count)
 	d.counters.Add(count)
-	a := newLogged(&record.Event, j.to.hook.Spec.URL, int32(j.attempt), r)
+	a := newLogged(&j.reader.original(record).Event, j.to.hook.Spec.URL, int32(j.attempt), r)
 	if r.verdict != delivered && given == "" && !e.stopping {
 		a.next = max(it.next, e.hold)
 	}
@@ -91,7 +91,7 @@ func (d *Dispatcher) noteFailure(j job, r *result) (given string) {
 		return ""
 	}
 	counts := !e.breaker.open && r.verdict != throttled
-	e.noteFailure(r, uint64(j.reader.lead.partition)<<48^it.position)
+	e.noteFailure(r, it, uint64(j.reader.lead.partition)<<48^it.position)
 	now := r.at.UnixMilli()
 	if it.first == 0 {
 		it.first = now
@@ -154,44 +154,26 @@ func (d *Dispatcher) complete(j job, record *broker.Record) {
 		}
 		return next, had
 	})
+	n.redelivery.release(n, it)
 	n.lead.changed(1, n.unsaved)
 	d.readOn(n)
 }
 
-// wakeWaiting enqueues the next endpoint that waits for the host, if the host has a free slot. d.mu is held.
-func (d *Dispatcher) wakeWaiting(h *host) {
-	for h != nil && len(h.waiting) > 0 && h.inFlight < maxPerHost {
-		e := h.waiting[0]
-		h.waiting[0] = nil
-		h.waiting = h.waiting[1:]
-		if e.host != h {
-			continue // its URL has changed, or it was deleted
-		}
-		if e.waits = false; e.active() {
-			d.enqueue(e)
-			return
-		}
-	}
-}
-
-// release gives back what a request has used. The endpoint's next turn comes after those that wait for the host. d.mu
-// is held.
+// release gives back what a request has used. d.mu is held.
 func (d *Dispatcher) release(j job) {
 	e, l := j.endpoint, j.reader.lead
 	j.reader.inFlight--
 	e.inFlight--
-	j.host.inFlight--
-	d.inFlight--
 	l.inFlight--
-	if j.item.troubled {
-		d.troubled--
+	for _, p := range j.pools {
+		if p == nil {
+			continue
+		}
+		if p.add(j.to.hook.Spec.Owner, -1); len(p.waiting) > 0 {
+			d.freed = append(d.freed, p)
+		}
 	}
-	if e.host == j.host {
-		e.host.wait(e)
-	} else {
-		d.enqueue(e)
-	}
-	d.wakeWaiting(j.host)
+	d.enqueue(e)
 	if l.inFlight == 0 && l.idle != nil {
 		close(l.idle)
 		l.idle = nil

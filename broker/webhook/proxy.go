@@ -114,7 +114,7 @@ func (p *proxyTransport) destinations(ctx context.Context, u *url.URL) (list []s
 	var blocked error
 	for _, addr := range addrs {
 		at := netip.AddrPortFrom(addr.Unmap(), portOf(u))
-		if err := p.guard.check(at); err != nil {
+		if err := p.guard.forHost(u.Hostname()).check(at); err != nil {
 			blocked = err
 		} else if len(list) < maxProxyAddrs {
 			list = append(list, at.String())

@@ -3,6 +3,7 @@ package webhook
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -20,7 +21,7 @@ type item struct {
 	tries    int    // all requests
 	first    int64  // milliseconds since 1970 of the first failure; 0: none
 	next     int64  // when to try again
-	troubled bool   // its request counts in Dispatcher.troubled
+	suspect  bool   // a failure of it has not counted against the endpoint
 
 	sending bool           // its request is in flight
 	removed bool           // retention removed the event during the request
@@ -38,6 +39,8 @@ type reader struct {
 	ordered  bool
 	until    uint64 // a replay's end; 0: none
 
+	redelivery *redelivery // nil unless it reads dead letters; never changes
+
 	scanned uint64 // everything up to here was read
 	tail    bool   // the reader is at the end of the log: everything up to lead.position was read, too
 	pulling bool
@@ -48,9 +51,10 @@ type reader struct {
 	ready   []*item
 	waiting []*item // to be tried again, each at its time
 
-	early   broker.EarlyGaps // belongs to the goroutine that is pulling
-	scan    *ageScan         // nil until the reader has had a backlog
-	removed []broker.Place   // undelivered events that retention removed, and that await their dead letter
+	early      broker.EarlyGaps // belongs to the goroutine that is pulling
+	scan       *ageScan         // nil until the reader has had a backlog
+	removed    []broker.Place   // undelivered events that retention removed, and that await their dead letter
+	removedFor string           // the owner for whom they are counted
 
 	inFlight int
 	unsaved  int // events that are done with, which is not replicated yet
@@ -72,6 +76,9 @@ func newReader(e *endpoint, l *leadership, c consumer.Consumer, ordered bool, no
 			n.waiting = append(n.waiting, it)
 		}
 	}
+	if strings.HasSuffix(c.ID, redeliverySuffix) {
+		n.startRedelivering(c.State.Redelivery)
+	}
 	return n
 }
 
@@ -83,12 +90,14 @@ func (n *reader) add(it *item) {
 	n.ready = append(n.ready, it)
 }
 
-// room returns how many more events the reader takes.
+// room returns how many more events the reader takes. After a rejection it takes all that it can store, in order to find
+// those that the endpoint accepts.
 func (n *reader) room() int {
-	if len(n.waiting) >= maxFailing {
-		return 0
+	free := consumer.MaxOpenEvents - len(n.open)
+	if n.endpoint.breaker.rejecting {
+		return free
 	}
-	return max(minReadAhead, 2*n.endpoint.hook.Spec.Concurrency) - (len(n.open) - len(n.waiting))
+	return min(free, max(minReadAhead, 2*n.endpoint.hook.Spec.Concurrency)-(len(n.open)-len(n.waiting)))
 }
 
 // offer takes the next event that matches. It returns false if there is no room.
@@ -123,7 +132,13 @@ func (n *reader) nextItem(now int64, probe bool) *item {
 	if len(n.ready) == 0 {
 		return nil
 	}
-	it := n.ready[0]
+	return n.take(0)
+}
+
+// take begins the request of the ready event at an index.
+func (n *reader) take(i int) *item {
+	it := n.ready[i]
+	copy(n.ready[1:], n.ready[:i])
 	n.ready[0] = nil
 	n.ready = n.ready[1:]
 	it.tries++
@@ -198,12 +213,17 @@ func (n *reader) readUpTo() uint64 {
 	return n.scanned
 }
 
-// done reports whether a replay has come to its end.
-func (n *reader) done() bool { return n.until != 0 && n.scanned >= n.until && len(n.open) == 0 }
+// done reports whether a replay has come to its end. A redelivery stays, to remember what it has covered.
+func (n *reader) done() bool {
+	return n.until != 0 && n.scanned >= n.until && len(n.open) == 0 && n.redelivery == nil
+}
 
 // state returns what is replicated.
 func (n *reader) state() consumer.State {
 	s := consumer.State{Floor: n.readUpTo(), Until: n.until, Hold: n.endpoint.hold, Failing: n.endpoint.failing}
+	if n.redelivery != nil {
+		s.Redelivery = n.redelivery.progress
+	}
 	for _, it := range n.open {
 		o := consumer.OpenEvent{Position: it.position, Attempts: uint64(it.attempts), Tries: uint64(it.tries)}
 		if it.attempts > 0 {

@@ -3,7 +3,6 @@ package webhook
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sort"
 
 	"golang.org/x/sync/errgroup"
@@ -11,7 +10,6 @@ import (
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
-	"github.com/pushd/pushd/protocol/wire"
 )
 
 // Registry extends a dispatcher with queries by owner, dead letters and backups.
@@ -61,34 +59,6 @@ func mapPage[T any](all []*catalog.Webhook, q protocol.WebhookQuery, convert fun
 		return nil, "", err
 	}
 	return list, next, nil
-}
-
-// DeadLetters reads a page of a webhook's dead letters. It omits those whose original topic is not visible: the webhook
-// may have had other topics or another owner.
-func (r Registry) DeadLetters(ctx context.Context, id, after string, limit int, visible func(topic string) bool) (b broker.Batch, err error) {
-	selectors, err := protocol.ParseSelectors([]string{deadTopic + id})
-	if err != nil {
-		return b, err
-	}
-	start, err := wire.ParseStart(cmp.Or(after, "earliest"), r.now())
-	if err != nil {
-		return b, err
-	}
-	s, err := r.broker.Subscribe(selectors, start, broker.SubscribeOptions{})
-	if err != nil {
-		return b, err
-	}
-	defer s.Close()
-	for done := false; !done; {
-		b, err = s.Poll(ctx, limit)
-		done = err != nil || len(b.Items) > 0 || b.UpToDate || ctx.Err() != nil || s.Arm(func() {})
-	}
-	b.Items = slices.DeleteFunc(b.Items, func(item broker.Item) bool {
-		return item.Event != nil && slices.ContainsFunc(item.Event.Headers, func(h protocol.Header) bool {
-			return h.Name == "pushd-dead-topic" && !visible(h.Value)
-		})
-	})
-	return b, err
 }
 
 // add stores a new webhook: its consumers first, the catalog last. After a failure, sweep removes the consumers. The

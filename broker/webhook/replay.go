@@ -20,9 +20,9 @@ func replayID(id string, slot uint64) string {
 	return id + replaySuffix + strconv.FormatUint(slot, 10)
 }
 
-// consumerIDs lists the consumers that a webhook can have, its own first.
+// consumerIDs lists the consumers that a webhook can have, its own first, then that of redeliveries.
 func consumerIDs(w *catalog.Webhook) []string {
-	list := []string{w.ID}
+	list := []string{w.ID, w.ID + redeliverySuffix}
 	for slot := uint64(0); slot < maxReplays && w.Epoch > 1; slot++ {
 		list = append(list, replayID(w.ID, slot))
 	}

@@ -142,12 +142,16 @@ func (d *Dispatcher) Get(ctx context.Context, id string) (protocol.Webhook, erro
 // inspect describes a webhook with what all nodes know of it.
 func (d *Dispatcher) inspect(ctx context.Context, w *catalog.Webhook) (protocol.Webhook, error) {
 	v := describe(w)
-	list, err := d.everywhere(ctx, broker.ConsumerQuery{ID: w.ID, Also: consumerIDs(w)[1:], Topics: w.Spec.Topics})
+	list, err := d.everywhere(ctx, broker.ConsumerQuery{ID: w.ID, Also: consumerIDs(w)[2:], Topics: w.Spec.Topics})
+	if err != nil {
+		return v, err
+	}
+	redelivering, err := d.broker.Consumer(ctx, redeliveryQuery(d.node.Catalog(), w))
 	if err != nil {
 		return v, err
 	}
 	oldest := int64(0)
-	for _, info := range list {
+	for _, info := range append(list, redelivering) {
 		v.Lag.Events += info.Events
 		if info.Oldest != 0 && (oldest == 0 || info.Oldest < oldest) {
 			oldest = info.Oldest

@@ -140,7 +140,7 @@ func (d *Dispatcher) checkURL(text, owner string) error {
 		return protocol.BadRequest.Errorf("url: the port must be 1 to 65535")
 	}
 	if at, err := netip.ParseAddrPort(hostPort(u)); err == nil {
-		if err := d.guard.check(at); err != nil && owner != "" {
+		if err := d.guardOf(owner).check(at); err != nil && owner != "" {
 			return protocol.BadRequest.Errorf("url: %s", reasonBlocked)
 		} else if err != nil {
 			return protocol.BadRequest.Errorf("url: %v", err)

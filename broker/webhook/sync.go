@@ -54,7 +54,7 @@ func (d *Dispatcher) endLeadership(l *leadership) {
 // endReader takes a reader away from its endpoint and its leadership. d.mu is held.
 func (d *Dispatcher) endReader(n *reader) {
 	n.ended = true
-	n.lead.expirer.queued -= len(n.removed)
+	n.lead.expirer.queued.add(n.removedFor, -len(n.removed))
 	n.removed = nil
 	delete(n.lead.readers, n.id)
 	n.lead.matcher.remove(n)
@@ -127,26 +127,6 @@ func (e *endpoint) prepareChange(t *target) {
 	for _, n := range e.readers {
 		n.markChanged()
 		n.lead.changed(0, 0)
-	}
-}
-
-// setHost notes which host an endpoint is at; "" is none. d.mu is held.
-func (d *Dispatcher) setHost(e *endpoint, name string) {
-	if e.host != nil && e.host.name == name {
-		return
-	}
-	if e.host != nil {
-		if e.host.endpoints--; e.host.endpoints == 0 {
-			delete(d.hosts, e.host.name)
-		}
-	}
-	h := d.hosts[name]
-	if h == nil && name != "" {
-		h = &host{name: name}
-		d.hosts[name] = h
-	}
-	if e.host, e.waits = h, false; h != nil {
-		h.endpoints++
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"net/http"
 
 	"github.com/pushd/pushd/broker/catalog"
@@ -34,7 +35,9 @@ func (d *Dispatcher) Resend(ctx context.Context, id string, what protocol.Webhoo
 			return outgoing{}, protocol.BadTopic.Errorf("the webhook does not receive events of topic %q", shorten(what.Topic, 64))
 		}
 		r, err := d.broker.EventAt(ctx, what.Topic, what.Offset)
-		if err != nil {
+		if e, ok := errors.AsType[*protocol.Error](err); ok && (e.Code == protocol.BadRequest || e.Code == protocol.NoSuchTopic) {
+			return outgoing{}, e.Code.Errorf("%s; if the event is a dead letter, redeliver it with 'pushctl webhooks redeliver %s' or POST /v1/webhooks/%[2]s/dead-letters/redeliver", e.Detail, id)
+		} else if err != nil {
 			return outgoing{}, err
 		}
 		o := outgoingEvent(w.Spec.Format, r)

@@ -1,0 +1,4 @@
+package broker
+
+// TimeOf returns an event's time in nanoseconds since 1970, 0 if its record has left the disk. It reads only the index.
+func (x Expiry) TimeOf(position uint64) int64 { return x.p.TimeOf(position) }

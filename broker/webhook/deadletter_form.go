@@ -1,0 +1,105 @@
+package webhook
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/protocol"
+)
+
+// deadPrefix begins the names of the headers that a dead letter adds to its event.
+const deadPrefix = "pushd-dead-"
+
+// deadTopicOf returns the topic of a registration's dead letters.
+func deadTopicOf(w *catalog.Webhook) string { return deadTopic + w.ID }
+
+// deadOwnerOf returns the endpoint whose dead letters a topic holds, nil if there is none. d.mu is held.
+func (d *Dispatcher) deadOwnerOf(topic string) *endpoint {
+	if id, ok := strings.CutPrefix(topic, deadTopic); ok {
+		return d.endpoints[id]
+	}
+	return nil
+}
+
+// letterOf returns the dead letter of a record that the batch's reader has read. Its id is the webhook-id, so that a
+// retry is deduplicated. After a failed redelivery it must not be, so the id also names that redelivery.
+func (b *deadLetters) letterOf(stored *broker.Record) protocol.Event {
+	e := b.reader.original(stored).Event
+	list := []protocol.Header{
+		{Name: deadPrefix + "epoch", Value: strconv.FormatUint(e.Epoch, 10)},
+		{Name: deadPrefix + "error", Value: shorten(strings.Map(printable, b.lastError), 300)},
+		{Name: deadPrefix + "event-id", Value: e.ID},
+		{Name: deadPrefix + "event-time", Value: time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano)},
+		{Name: deadPrefix + "offset", Value: strconv.FormatUint(e.Offset, 10)},
+		{Name: deadPrefix + "reason", Value: b.reason},
+		{Name: deadPrefix + "time", Value: b.at.UTC().Format(time.RFC3339Nano)},
+		{Name: deadPrefix + "topic", Value: e.Topic},
+	}
+	e.Topic, e.ID = deadTopicOf(b.to.hook), b.reader.messageID(stored)
+	if b.reader.redelivery != nil {
+		e.ID += "." + strconv.FormatUint(b.until, 10)
+		list = append(list, protocol.Header{Name: deadPrefix + "previous", Value: strconv.FormatUint(stored.Offset, 10)})
+	}
+	size := 0
+	for _, h := range list {
+		size += len(h.Name) + len(h.Value)
+	}
+	for _, h := range ownHeaders(e.Headers) {
+		if size += len(h.Name) + len(h.Value); size > protocol.MaxHeaderBytes || len(list) >= protocol.MaxHeaders {
+			break
+		}
+		list = append(list, h)
+	}
+	slices.SortStableFunc(list, func(a, b protocol.Header) int { return cmp.Compare(a.Name, b.Name) })
+	e.Headers = list
+	return e
+}
+
+// ownHeaders returns the headers that are not those of a dead letter.
+func ownHeaders(list []protocol.Header) []protocol.Header {
+	return slices.DeleteFunc(slices.Clone(list), func(h protocol.Header) bool { return strings.HasPrefix(h.Name, deadPrefix) })
+}
+
+func deadHeader(letter *broker.Record, name string) string {
+	for _, h := range letter.Headers {
+		if rest, ok := strings.CutPrefix(h.Name, deadPrefix); ok && rest == name {
+			return h.Value
+		}
+	}
+	return ""
+}
+
+// deadNumber returns 0 if the header is missing.
+func deadNumber(letter *broker.Record, name string) uint64 {
+	n, _ := strconv.ParseUint(deadHeader(letter, name), 10, 64)
+	return n
+}
+
+// original returns the event to deliver for a record that the reader has read: the record itself, except in a
+// redelivery. Dead letters of older releases lack the event's epoch and time. It needs no lock.
+func (n *reader) original(stored *broker.Record) *broker.Record {
+	if n.redelivery == nil {
+		return stored
+	}
+	e := stored.Event
+	e.Topic, e.ID, e.Headers = deadHeader(stored, "topic"), deadHeader(stored, "event-id"), ownHeaders(e.Headers)
+	e.Offset, e.Epoch, e.End = deadNumber(stored, "offset"), deadNumber(stored, "epoch"), e.Type == protocol.EndType
+	if at, err := time.Parse(time.RFC3339Nano, deadHeader(stored, "event-time")); err == nil {
+		e.Time = at.UnixNano()
+	}
+	return &broker.Record{Event: e, Position: stored.Position}
+}
+
+// messageID returns the webhook-id of a record that the reader has read. It needs no lock.
+func (n *reader) messageID(stored *broker.Record) string {
+	if n.redelivery == nil {
+		return messageID(&stored.Event)
+	}
+	id, _, _ := strings.Cut(stored.ID, ".")
+	return id
+}

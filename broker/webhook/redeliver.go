@@ -1,0 +1,128 @@
+package webhook
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/internal/internode"
+	"github.com/pushd/pushd/protocol"
+)
+
+// Redeliver delivers a webhook's dead letters again, each with a full series of attempts: those after a start position,
+// or without one, all that no redelivery has delivered. The request is replicated when the call returns.
+func (r Registry) Redeliver(ctx context.Context, id, after string) (protocol.Webhook, error) {
+	if err := r.redeliver(ctx, id, after); err != nil {
+		return protocol.Webhook{}, err
+	}
+	return r.Get(ctx, id)
+}
+
+func (d *Dispatcher) redeliver(ctx context.Context, id, after string) error {
+	w, err := d.findToAct(ctx, id)
+	if err != nil {
+		return err
+	}
+	if !internode.Level(d.options.Protocol).Has(internode.Consumers) {
+		return protocol.UpgradePending.Errorf("redelivering dead letters needs every node to be upgraded; retry when the upgrade is complete")
+	}
+	after = strings.TrimSpace(after)
+	if err := d.broker.CheckStart([]string{deadTopicOf(w)}, after); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, redeliverTimeout)
+	defer cancel()
+	for {
+		for _, r := range d.askAll(ctx, question{ID: id, Revision: w.Revision, Redeliver: &after}) {
+			if r.Redelivering {
+				return nil
+			}
+		}
+		if !broker.Pause(ctx, pollPeriod) {
+			return protocol.OutcomeUnknown.Errorf("the leader of the dead letters' partition has not confirmed the redelivery; repeat the request")
+		}
+	}
+}
+
+// redeliveryQuery asks for the lag of a registration's redelivery.
+func redeliveryQuery(c *catalog.Catalog, w *catalog.Webhook) broker.ConsumerQuery {
+	topic := deadTopicOf(w)
+	return broker.ConsumerQuery{Partition: c.PartitionOf(topic), ID: w.ID + redeliverySuffix, Topics: []string{topic}}
+}
+
+// startRedelivery adds a request to the redelivery's reader and replicates it, if this node leads the dead letters'
+// partition. Only the leader knows which dead letters have just succeeded.
+func (d *Dispatcher) startRedelivery(id, after string) (started bool) {
+	current := d.node.Catalog()
+	w := current.Webhook(id)
+	if w == nil {
+		return false
+	}
+	q := redeliveryQuery(current, w)
+	d.mu.Lock()
+	l := d.led[q.Partition]
+	leads := l != nil && l.open()
+	d.mu.Unlock()
+	if !leads || d.broker.Position(q.Partition) == 0 {
+		return leads // an empty partition has no dead letters
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, saveTimeout)
+	defer cancel()
+	create := q
+	create.Begin, create.Bounded, create.Epoch = true, true, 1 // which leaves an existing consumer as it is
+	if _, err := d.broker.Consumer(ctx, create); err != nil {
+		return false
+	}
+	start := d.broker.Position(q.Partition)
+	if after != "" {
+		first, err := d.readDeadLetters(ctx, w, after, 1, false)
+		if err != nil || ctx.Err() != nil {
+			return false
+		}
+		if len(first.Items) > 0 {
+			start = first.Items[0].Event.Position - 1
+		}
+	}
+	if !d.extendRedelivery(l, id, after == "", start) || l.saveNow(ctx) != nil {
+		return false
+	}
+	info, err := d.broker.Consumer(ctx, q)
+	return err == nil && info.Partitions <= len(current.Partitions) // otherwise a split may have moved the topic
+}
+
+// extendRedelivery requests the remaining dead letters, or those after a position.
+func (d *Dispatcher) extendRedelivery(l *leadership, id string, remaining bool, after uint64) (ok bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	e := d.endpoints[id]
+	if e == nil || !l.open() {
+		return false
+	}
+	d.syncReader(l, e, id+redeliverySuffix)
+	n := l.readers[id+redeliverySuffix]
+	if n == nil {
+		return false
+	}
+	r, end := n.redelivery, d.broker.Position(l.partition)
+	if remaining {
+		r.progress, after = r.progress.Remaining(end), 0
+	} else {
+		r.progress = r.progress.From(after, end)
+	}
+	r.requests++
+	clear(r.seen)
+	n.scanned, n.until = r.progress.Floor(), end
+	for _, it := range n.waiting {
+		if it.position > after {
+			it.attempts, it.first, it.next = 0, 0, 1
+		}
+	}
+	e.breaker.probeAt = time.Time{} // the caller expects the endpoint to work again
+	n.markChanged()
+	d.readOn(n)
+	d.enqueue(e)
+	d.pump()
+	return true
+}
