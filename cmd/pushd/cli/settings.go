@@ -138,6 +138,7 @@ func serviceSettings() []setting {
 		{"idle-timeout", groupLimits, "`TIME` a connection stays open between requests", "2m0s", false, func(c *config) any { return &c.Limits.IdleTimeout }},
 		{"stall-timeout", groupLimits, "`TIME` after which a client that has stopped reading is disconnected", "30s", false, func(c *config) any { return &c.Limits.StallTimeout }},
 
+		{"webhook-allow-host", groupWebhooks, "private `HOST-OR-CIDR`s that webhooks without an owner may call. Metadata and cluster addresses stay blocked", "none", false, func(c *config) any { return &c.WebhookAllowHosts }},
 		{"webhook-allow-private", groupWebhooks, "allow webhooks to private and loopback addresses", "false", false, func(c *config) any { return &c.WebhookAllowPrivate }},
 		{"webhook-allow-http", groupWebhooks, "allow webhooks to http:// URLs", "false", false, func(c *config) any { return &c.WebhookAllowHTTP }},
 		{"webhook-no-verify", groupWebhooks, "skip the verification handshake for all webhooks", "false", false, func(c *config) any { return &c.WebhookNoVerify }},

@@ -86,6 +86,8 @@ type Config struct {
 	InsecureNoAuth  bool // serve clients beyond loopback without keys
 	InsecureCluster bool // talk to nodes beyond loopback without keys
 
+	WebhookAllowHosts []string // private hosts and CIDRs that webhooks without an owner may go to
+
 	WebhookAllowPrivate bool   // webhooks may go to any address; for development
 	WebhookAllowHTTP    bool   // webhooks may go to http:// URLs
 	WebhookNoVerify     bool   // webhooks need no handshake before the first event

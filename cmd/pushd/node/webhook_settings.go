@@ -10,5 +10,8 @@ func (c Config) checkWebhooks() error {
 	if err := webhook.CheckOrigin(c.WebhookOrigin); err != nil {
 		return &ConfigError{"webhook-origin", err.Error()}
 	}
+	if err := webhook.CheckAllowHosts(c.WebhookAllowHosts); err != nil {
+		return &ConfigError{"webhook-allow-host", err.Error()}
+	}
 	return nil
 }
