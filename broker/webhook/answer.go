@@ -46,10 +46,9 @@ type result struct {
 	unconcealed *result // for admins; nil: nothing is concealed
 }
 
-// blamesEvent reports whether the endpoint has looked at the event and refused it. Other 4xx, like 500, can also mean
-// that it refuses everything.
+// blamesEvent reports whether the endpoint is up and has refused the request. A 500 can also mean that it is down.
 func (r *result) blamesEvent() bool {
-	return r.verdict == malformed || r.verdict == refusedForGood || r.verdict == failed && (r.status == http.StatusBadRequest || r.status == http.StatusConflict)
+	return r.verdict == refusedForGood || r.status/100 == 4 && r.status != http.StatusRequestTimeout && !r.blamed
 }
 
 // interpretAnswer returns what an HTTP answer means. Only 2xx is success, whatever the body says.

@@ -56,7 +56,7 @@ func (b *breaker) failure(message uint64, r *result, suspect bool) (counts bool)
 	} else if b.rejectedSince.IsZero() {
 		b.rejectedSince = ended
 	}
-	if b.rejecting && !b.open && (suspect || ended.Before(b.selectiveUntil)) {
+	if b.rejecting && !b.open && (suspect || b.selective(ended)) {
 		return false
 	}
 	b.failures++
@@ -79,13 +79,17 @@ func (b *breaker) failure(message uint64, r *result, suspect bool) (counts bool)
 }
 
 // nextProbe returns when an open breaker allows a request, in milliseconds since 1970. An endpoint that rejects events
-// may accept one that it has not seen, so such an event is probed early.
+// may accept one that it has not seen, so such an event is probed early, and at first in quick succession.
 func (b *breaker) nextProbe(untried func() bool) int64 {
-	if early := b.failedAt.Add(earlyProbe); b.rejecting && early.Before(b.probeAt) && untried() {
+	pause := earlyProbe >> max(quickProbes-(b.failures-breakerFailures), 0)
+	if early := b.failedAt.Add(pause); b.rejecting && early.Before(b.probeAt) && untried() {
 		return early.UnixMilli()
 	}
 	return b.probeAt.UnixMilli()
 }
+
+// selective reports whether the endpoint is known to tell events apart.
+func (b *breaker) selective(now time.Time) bool { return now.Before(b.selectiveUntil) }
 
 // lastFailed reports whether a failure has counted since the last success.
 func (b *breaker) lastFailed() bool { return b.failures > 0 }

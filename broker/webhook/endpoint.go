@@ -149,15 +149,16 @@ func (e *endpoint) pausedUntil(now time.Time) int64 {
 }
 
 // nextItem returns the next event to send. The readers take turns. Beside others, a replay gets one turn of some.
-// After a rejection, an untried event goes first: good events must not wait behind many bad ones.
+// Good events must not wait behind many bad ones, so an untried event goes first after a rejection, and in most turns
+// while the endpoint rejects some events.
 func (e *endpoint) nextItem(now time.Time) (*reader, *item) {
-	if e.breaker.rejecting {
+	e.turn++
+	live := e.turn%replayTurns != 0
+	if e.breaker.rejecting || live && e.breaker.selective(now) {
 		if n, it := e.leastSuspect(); it != nil {
 			return n, n.take(slices.Index(n.ready, it))
 		}
 	}
-	e.turn++
-	live := e.turn%replayTurns != 0
 	for range 2 {
 		for i := range e.readers {
 			n := e.readers[(i+e.turn)%len(e.readers)]

@@ -61,7 +61,7 @@ func TestGoodEventsFlowBehindRejectedOnes(t *testing.T) {
 }
 
 func TestAGoodEventIsFoundBetweenRejectedOnes(t *testing.T) {
-	for status, topics := range map[int]int{400: 300, 500: 2} {
+	for status, topics := range map[int]int{400: 300, 403: 300, 500: 2} {
 		testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
 			c.network.serve("a.example", rejectBad(status))
 			c.create(protocol.WebhookSpec{})
@@ -74,6 +74,39 @@ func TestAGoodEventIsFoundBetweenRejectedOnes(t *testing.T) {
 			c.wantGood(fmt.Sprint("status ", status), 1)
 		})
 	}
+}
+
+func TestAFewGoodEventsAmongManyRejectedOnesAllFlow(t *testing.T) {
+	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+		c.network.serve("a.example", rejectBad(500))
+		c.create(protocol.WebhookSpec{})
+		for i := range 496 {
+			c.publish("a", map[bool]string{true: "good", false: "bad"}[i%8 == 1])
+		}
+		time.Sleep(5 * time.Second)
+		c.wantGood("one in eight", 62)
+	})
+}
+
+func TestSlowRejectionsLeaveMostRequestsToGoodEvents(t *testing.T) {
+	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+		c.network.serve("a.example", func(r request) (int, http.Header, error) {
+			if r.body == "bad" {
+				time.Sleep(300 * time.Millisecond)
+			}
+			return rejectBad(500)(r)
+		})
+		c.create(protocol.WebhookSpec{})
+		for range 300 {
+			c.publish("a", "bad")
+		}
+		time.Sleep(3 * time.Second)
+		for range 200 {
+			c.publish("a", "good")
+		}
+		time.Sleep(5 * time.Second)
+		c.wantGood("behind slow rejections", 200)
+	})
 }
 
 func TestRejectedEventsUseUpTheirAttemptsOnceAnotherWasAccepted(t *testing.T) {
@@ -96,7 +129,7 @@ func TestAnEndpointThatIsDownGetsOnlyProbes(t *testing.T) {
 	for name, tc := range map[string]struct {
 		answer answerer
 		most   int
-	}{"no response": {down, 10}, "503": {always(503), 10}, "429": {always(429), 10}, "500": {always(500), 36}} {
+	}{"no response": {down, 10}, "503": {always(503), 10}, "429": {always(429), 10}, "500": {always(500), 40}} {
 		testCluster(t, 3, trusting, func(t *testing.T, c *cluster) {
 			c.create(protocol.WebhookSpec{})
 			c.publishMany("a", 20)

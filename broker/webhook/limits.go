@@ -47,6 +47,7 @@ const (
 	firstProbe      = 5 * time.Second    // after the breaker opened; doubles
 	maxProbe        = 5 * time.Minute    // between probes
 	earlyProbe      = 2 * time.Second    // between probes of untried events, after a rejection
+	quickProbes     = 4                  // before those, each after half the pause of the next
 	selectiveFor    = time.Minute        // rejections do not count after the endpoint has told events apart
 	failingEvent    = 5 * time.Minute    // of failures until one is told of them
 	disableAfter    = 5 * 24 * time.Hour // of nothing but failures
