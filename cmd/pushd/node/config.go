@@ -48,6 +48,8 @@ type Config struct {
 	FoundAfter   time.Duration // a node with an empty disk waits so long for a cluster that knows it, before it founds one; 0 means not at all
 	DrainTimeout time.Duration // from SIGTERM to the end of the last client; 0 means 25 s
 
+	CommitInterval time.Duration // between the log entries of this node's leaders, unless a batch is full; 0 means none
+
 	ClientSocket  string // path of a Unix socket for clients, beside ClientAddr; "" means none
 	TLSCertFile   string // PEM, with the chain, of ClientAddr; "" means no TLS there
 	TLSKeyFile    string // its key
@@ -172,6 +174,8 @@ func (c Config) Check() error {
 		return &ConfigError{"min-free-mib", fmt.Sprintf("%d is not 0 or more", c.MinFreeMiB)}
 	case c.TransferMiB < 0:
 		return &ConfigError{"transfer-mib", fmt.Sprintf("%d is not 0 or more", c.TransferMiB)}
+	case c.CommitInterval < 0 || c.CommitInterval > maxCommitInterval:
+		return &ConfigError{"commit-interval", fmt.Sprintf("%v is not between 0s (off) and %v", c.CommitInterval, maxCommitInterval)}
 	case c.ReplaceAfter < minGrace:
 		return &ConfigError{"replace-after", fmt.Sprintf("%v is below the minimum of %v, which allows for a restart", c.ReplaceAfter, minGrace)}
 	case c.FoundAfter < 0:

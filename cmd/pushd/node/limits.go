@@ -9,6 +9,7 @@ const (
 	maxReplicas       = 7
 	defaultGrace      = 10 * time.Minute
 	minGrace          = time.Second
+	maxCommitInterval = 100 * time.Millisecond
 	edgeGrace         = 10 * time.Second // an edge node that was away for so long is forgotten until it comes back
 	maxNameBytes      = 64
 	cursorKeyBytes    = 32        // of what cursors are signed by
