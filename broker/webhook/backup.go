@@ -16,7 +16,8 @@ var validID = regexp.MustCompile(`^wh_[a-z0-9]{1,64}$`)
 
 // Export returns a page of webhooks for a backup. Without secrets, header values are empty.
 func (r Registry) Export(ctx context.Context, q protocol.WebhookQuery, secrets bool) (list protocol.WebhookBackupList, err error) {
-	list.Webhooks, list.Next, err = mapPage(r.node.NewestCatalog(ctx).Webhooks, q, func(w *catalog.Webhook) (b protocol.WebhookBackup, err error) {
+	_, webhooks := r.node.NewestCatalog(ctx).SplitWebhooks()
+	list.Webhooks, list.Next, err = mapPage(webhooks, q, func(w *catalog.Webhook) (b protocol.WebhookBackup, err error) {
 		b = protocol.WebhookBackup{ID: w.ID, Created: w.Created, Spec: w.Spec, Verified: w.Verified, Paused: w.Paused, Disabled: w.Disabled, MaxRate: w.MaxRate}
 		if b.ResumeAt, err = r.oldestUndelivered(ctx, w); err != nil {
 			return b, err
@@ -84,11 +85,15 @@ func (r Registry) Import(ctx context.Context, b protocol.WebhookBackup) (protoco
 		ID: b.ID, Revision: 1, Epoch: 1, Created: b.Created, Spec: b.Spec, Secrets: secrets,
 		Verified: b.Verified || !verifies(&b.Spec), Paused: b.Paused, Disabled: shorten(b.Disabled, maxDescription), MaxRate: b.MaxRate,
 	}
-	after := "latest"
-	if !b.ResumeAt.IsZero() {
-		after = "@" + b.ResumeAt.UTC().Format(time.RFC3339Nano)
+	return describe(w), r.add(ctx, w, resumeAt(b.ResumeAt))
+}
+
+// resumeAt returns the start position for the time of a backup's oldest unfinished event.
+func resumeAt(oldest time.Time) string {
+	if oldest.IsZero() {
+		return "latest"
 	}
-	return describe(w), r.add(ctx, w, after)
+	return "@" + oldest.UTC().Format(time.RFC3339Nano)
 }
 
 func (r Registry) checkBackup(b *protocol.WebhookBackup) error {

@@ -7,10 +7,11 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// caller is the client on whose behalf a call runs. The zero value may do everything.
+// caller is the client on whose behalf a call runs. The zero value may do everything with webhooks.
 type caller struct {
-	owner  string
-	mayAct func(current *protocol.WebhookSpec) error
+	consumers bool // it finds consumers, and no webhooks
+	owner     string
+	mayAct    func(current *protocol.WebhookSpec) error
 }
 
 type callerKey struct{}
@@ -19,12 +20,19 @@ type callerKey struct{}
 // that stores, deletes or sends anything first passes the webhook's current settings to mayAct, and returns its error.
 // A change is stored only if the webhook is still in the state that mayAct saw.
 func (Registry) Guard(ctx context.Context, owner string, mayAct func(current *protocol.WebhookSpec) error) context.Context {
-	return context.WithValue(ctx, callerKey{}, caller{owner, mayAct})
+	return context.WithValue(ctx, callerKey{}, caller{owner: owner, mayAct: mayAct})
 }
 
 // withoutCaller returns a context that completes an action which has begun, whatever has become of its client.
 func withoutCaller(ctx context.Context) context.Context {
-	return context.WithValue(context.WithoutCancel(ctx), callerKey{}, caller{})
+	return context.WithValue(context.WithoutCancel(ctx), callerKey{}, caller{consumers: callerOf(ctx).consumers})
+}
+
+// withConsumers returns a context in which the operations of webhooks find consumers instead.
+func withConsumers(ctx context.Context) context.Context {
+	c := callerOf(ctx)
+	c.consumers = true
+	return context.WithValue(ctx, callerKey{}, c)
 }
 
 func callerOf(ctx context.Context) caller {
@@ -32,7 +40,9 @@ func callerOf(ctx context.Context) caller {
 	return c
 }
 
-func (c caller) sees(w *catalog.Webhook) bool { return c.owner == "" || c.owner == w.Spec.Owner }
+func (c caller) sees(w *catalog.Webhook) bool {
+	return c.consumers == (w.Pull != nil) && (c.owner == "" || c.owner == w.Spec.Owner)
+}
 
 func (c caller) check(w *catalog.Webhook) error {
 	if c.mayAct == nil {

@@ -38,7 +38,9 @@ func deadBatchOf(n *reader, reason string) *deadLetters {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	b := &deadLetters{reader: n, to: e.target, reason: reason, at: d.now(), lastError: "the webhook is behind"}
-	if state := stateOf(e.hook); state != protocol.WebhookActive {
+	if e.pull != nil {
+		b.lastError = "the consumer is behind"
+	} else if state := stateOf(e.hook); state != protocol.WebhookActive {
 		b.lastError = "the webhook is " + state
 	} else if e.failing != 0 {
 		b.lastError = cmp.Or(e.lastError, "the endpoint is failing")
@@ -58,7 +60,7 @@ func (b *deadLetters) copy(places []broker.Place) (records []*broker.Record, err
 		if records = append(records, record); record == nil {
 			continue
 		}
-		if b.to.wants(b.reader.original(record)) {
+		if e := b.reader.original(record); b.to.wants(e) && e.Topic != deadTopicOf(b.to.hook) { // it would circulate
 			b.records = append(b.records, record)
 		}
 		if size += len(record.Data); size >= deadBatchBytes {
@@ -91,7 +93,9 @@ func (b *deadLetters) store() error {
 		if r.Err != nil {
 			return fmt.Errorf("publish to %s: %w", list[0].Event.Topic, r.Err)
 		}
-		if !r.Duplicate {
+		if !r.Duplicate && b.reader.leases != nil {
+			d.counters.Consumers.Dead++
+		} else if !r.Duplicate {
 			b.reader.endpoint.stats.Dead++
 			d.counters.Dead++
 		}

@@ -16,7 +16,16 @@ import (
 const deadPrefix = "pushd-dead-"
 
 // deadTopicOf returns the topic of a registration's dead letters.
-func deadTopicOf(w *catalog.Webhook) string { return deadTopic + w.ID }
+func deadTopicOf(w *catalog.Webhook) string {
+	if w.Pull != nil {
+		return protocol.ConsumerDeadPrefix + w.Pull.Name
+	}
+	return deadTopic + w.ID
+}
+
+func isDeadTopic(topic string) bool {
+	return strings.HasPrefix(topic, deadTopic) || strings.HasPrefix(topic, protocol.ConsumerDeadPrefix)
+}
 
 // deadOwnerOf returns the endpoint whose dead letters a topic holds, nil if there is none. d.mu is held.
 func (d *Dispatcher) deadOwnerOf(topic string) *endpoint {

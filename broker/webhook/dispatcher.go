@@ -45,6 +45,10 @@ type Options struct {
 
 	Attempted func(took time.Duration) // called after each request, with the time until its answer; nil: nobody wants to know
 
+	// Call sends a request to [Consumers.Answer] on another node, by id. nil: there is no other node.
+	Call func(ctx context.Context, node string, req []byte) ([]byte, error)
+	Self string // this node's id
+
 	// CatchUp returns nil once Node.Catalog has every change acknowledged before the call. nil: it always has.
 	CatchUp func(ctx context.Context) error
 	// Protocol returns the peer protocol version that all nodes speak. nil: that of this build.
@@ -78,6 +82,7 @@ type Dispatcher struct {
 	guard     guard
 	formats   formats
 	confirmer confirmer
+	pulls     pulls
 	transport http.RoundTripper
 
 	allowed        allowList
@@ -183,6 +188,10 @@ func (d *Dispatcher) run() {
 
 // enqueue notes that an endpoint may have something to send. d.mu is held.
 func (d *Dispatcher) enqueue(e *endpoint) {
+	if e.pull != nil {
+		d.announce(e)
+		return
+	}
 	if e.queued || !e.active() {
 		return
 	}

@@ -27,7 +27,8 @@ type target struct {
 // guards it.
 type endpoint struct {
 	*target
-	host      *pool // shared by the endpoints at hostName
+	pull      *pullQueue // nil for a webhook
+	host      *pool      // shared by the endpoints at hostName
 	hostName  string
 	readers   []*reader
 	turn      int

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -43,8 +42,10 @@ type ageRange struct {
 
 func (x *expirer) partition() *broker.Partition { return x.d.broker.Partition(x.lead.partition) }
 
-// startIfDue starts a pass unless one is running. d.mu is held.
+// startIfDue does the partition's periodic work, and starts a pass unless one is running. d.mu is held.
 func (x *expirer) startIfDue(now time.Time) {
+	x.lead.lapse(x.d.now())
+	x.lead.measure(now)
 	if x.running || now.Before(x.next) {
 		return
 	}
@@ -175,7 +176,7 @@ func (x *expirer) expire(t expiryTask, r ageRange) (left bool, err error) {
 func (x *expirer) dropRemoved(n *reader, retained []broker.Place) {
 	for _, position := range slices.Sorted(maps.Keys(n.open)) {
 		it := n.open[position]
-		if at := (broker.Place{Position: position, Topic: it.topic}); !it.sending && it.topic != "" && n.scan.covers(at) && !slices.Contains(retained, at) {
+		if at := (broker.Place{Position: position, Topic: it.topic}); !it.sending && !it.leased && it.topic != "" && n.scan.covers(at) && !slices.Contains(retained, at) {
 			n.unqueue(it)
 			x.d.complete(job{reader: n, item: it, endpoint: n.endpoint}, nil)
 		}
@@ -215,7 +216,7 @@ func (x *expirer) noteRemovals() {
 			if it != nil {
 				it.topic = at.Topic // a previous leader does not replicate it
 			}
-			if it != nil && it.sending {
+			if it != nil && (it.sending || it.leased) {
 				it.removed = true // the response decides
 			} else if n.owes(at) && !n.scan.covers(at) {
 				x.queue(n, at)
@@ -228,9 +229,11 @@ func (x *expirer) noteRemovals() {
 // gap is reported. d.mu is held.
 func (x *expirer) queue(n *reader, at broker.Place) {
 	if len(n.removed) == 0 {
-		n.removedFor = n.endpoint.hook.Spec.Owner
+		if n.removedFor = n.endpoint.hook.Spec.Owner; n.leases != nil {
+			n.removedFor = n.endpoint.hook.ID // each consumer has a share of its own
+		}
 	}
-	if !n.ended && x.queued.allows(n.removedFor, maxSalvaged) && !strings.HasPrefix(at.Topic, deadTopic) {
+	if !n.ended && x.queued.allows(n.removedFor, maxSalvaged) && !isDeadTopic(at.Topic) {
 		n.removed = append(n.removed, at)
 		x.queued.add(n.removedFor, 1)
 	}

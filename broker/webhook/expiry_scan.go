@@ -46,7 +46,7 @@ func (s *ageScan) isFor(c *catalog.Catalog, to *target) bool {
 // ageOf returns a topic's max_age. It returns 0 for dead-letter topics, whose events would otherwise circulate between
 // failing webhooks and never expire.
 func (s *ageScan) ageOf(topic string) time.Duration {
-	if strings.HasPrefix(topic, deadTopic) {
+	if isDeadTopic(topic) {
 		return 0
 	}
 	return s.policies.LimitsOf(topic).Age
@@ -68,7 +68,7 @@ func (s *ageScan) covers(at broker.Place) bool {
 // expiryMargin returns how long before its expiry an undelivered event is dead-lettered. A working endpoint gets more
 // time, so that a replay or a resumed webhook can still deliver the oldest events.
 func (e *endpoint) expiryMargin(age time.Duration) time.Duration {
-	if e.active() && e.failing == 0 {
+	if e.active() && e.failing == 0 || e.pull != nil && time.Since(e.pull.lastTake) < workingMargin {
 		return min(age/marginShare, workingMargin)
 	}
 	return min(age/marginShare, maxMargin)

@@ -10,6 +10,7 @@ import (
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/matching"
+	"github.com/pushd/pushd/protocol"
 )
 
 // leadership is what this node does while it leads a partition in one term: it offers new events to the readers, and
@@ -30,12 +31,15 @@ type leadership struct {
 	loaded   bool   // the replicated state has been taken over
 	draining int    // changes of leader that are under way
 	inFlight int
+	due      int64 // the earliest of the readers' leases.due
+	backlogs backlogs
 
 	unsaved int
 	dirty   []*reader     // readers whose state has changed
 	swept   uint64        // position at which idle readers were last saved
 	saver   chan struct{} // capacity 1: full while progress is replicated
-	kick    chan struct{} // capacity 1: save at once
+	urgent  chan struct{} // capacity 1: a response waits for the next entry
+	kick    chan struct{} // capacity 1: save within saveApart
 	soon    chan struct{} // capacity 1: save within saveAfter
 	idle    chan struct{} // not nil: closed once nothing is in flight
 }
@@ -45,6 +49,7 @@ func (d *Dispatcher) newLeadership(partition uint16, term uint64) *leadership {
 		d: d, partition: partition, term: term, readers: map[string]*reader{}, matcher: newMatcher(),
 		kick: make(chan struct{}, 1), soon: make(chan struct{}, 1), saver: make(chan struct{}, 1), added: make(chan struct{}, 1),
 	}
+	l.urgent = make(chan struct{}, 1)
 	l.expirer = expirer{d: d, lead: l}
 	l.ctx, l.cancel = context.WithCancel(d.running)
 	return l
@@ -231,26 +236,29 @@ func (l *leadership) changed(completed, ofReader int) {
 
 // save replicates progress until the leadership ends: soon, at once when there is much of it, and never too often.
 func (l *leadership) save() {
-	var last time.Time
-	for {
-		select {
-		case <-l.ctx.Done():
-			return
-		case <-l.kick:
-		case <-l.soon:
-			select {
-			case <-l.ctx.Done():
-				return
-			case <-l.kick:
-			case <-time.After(saveAfter):
-			}
-		}
-		if !broker.Pause(l.ctx, saveApart-time.Since(last)) {
-			return
-		}
+	for last := (time.Time{}); l.awaitSave(last); {
 		last = time.Now()
 		if err := l.saveNow(l.ctx); err != nil && !errors.Is(err, broker.ErrNotLeader) && l.ctx.Err() == nil {
 			l.d.log.Warn("webhook progress could not be stored; retrying", "partition", l.partition, "err", err)
+		}
+	}
+}
+
+// awaitSave waits until the next entry is due. It returns false if the leadership ends first.
+func (l *leadership) awaitSave(last time.Time) bool {
+	var due <-chan time.Time
+	for soon, kick := l.soon, l.kick; ; soon = nil {
+		select {
+		case <-soon:
+			due = time.After(saveAfter)
+		case <-kick:
+			due, kick = time.After(saveApart-time.Since(last)), nil
+		case <-due:
+			return true
+		case <-l.urgent:
+			return true
+		case <-l.ctx.Done():
+			return false
 		}
 	}
 }
@@ -269,9 +277,7 @@ func (l *leadership) saveNow(ctx context.Context) error {
 		if len(list) == 0 {
 			return nil
 		}
-		limited, cancel := context.WithTimeout(ctx, saveTimeout)
-		err := l.d.broker.SaveProgress(limited, l.partition, list)
-		cancel()
+		err := l.store(ctx, list)
 		l.saved(list, readers, counts, err)
 		if err != nil {
 			return err
@@ -279,11 +285,27 @@ func (l *leadership) saveNow(ctx context.Context) error {
 	}
 }
 
+// store writes one entry. It counts only within the term: a later one, or the child of a split, may have started without it.
+func (l *leadership) store(ctx context.Context, list []consumer.Consumer) error {
+	current := func() bool { return l.d.node.Leading()[l.partition] == l.term }
+	if !current() {
+		return broker.ErrNotLeader
+	}
+	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
+	defer cancel()
+	err := l.d.broker.SaveProgress(ctx, l.partition, list)
+	if err == nil && !current() {
+		return broker.ErrOutcomeUnknown
+	}
+	return err
+}
+
 // saved notes whether an entry was stored.
 func (l *leadership) saved(list []consumer.Consumer, readers []*reader, counts []int, err error) {
 	l.d.mu.Lock()
 	defer l.d.mu.Unlock()
 	for i, n := range readers {
+		n.leases.saved(err)
 		if err != nil {
 			n.markChanged()
 			continue
@@ -315,7 +337,10 @@ func (l *leadership) collect() (list []consumer.Consumer, readers []*reader, cou
 		}
 		c := consumer.Consumer{ID: n.id, Epoch: n.epoch, State: n.state()}
 		list, readers, counts = append(list, c), append(readers, n), append(counts, n.unsaved)
-		size += 64 + 32*len(c.State.Open)
+		size += 64 + 32*len(c.State.Open) + protocol.MaxTopicBytes*len(c.State.Gaps)
+		for _, o := range c.State.Open {
+			size += len(o.Topic)
+		}
 	}
 	for ; taken < len(l.dirty) && size < maxSaveBytes && len(list) < consumer.MaxChanges; taken++ {
 		take(l.dirty[taken])

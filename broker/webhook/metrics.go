@@ -14,6 +14,8 @@ type Stats struct {
 	Owned     int // endpoints that have an owner
 	Failing   int // endpoints whose last answer to this node was a failure
 	Suspended int // endpoints that get single probes only, since they fail all the time
+
+	Consumers ConsumerStats
 }
 
 // Stats returns the present figures.
@@ -21,8 +23,13 @@ func (d *Dispatcher) Stats() Stats {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := d.counters
-	s.InFlight, s.Endpoints = d.slots.total, len(d.endpoints)
+	s.InFlight = d.slots.total
 	for _, e := range d.endpoints {
+		if e.pull != nil {
+			s.Consumers.add(e)
+			continue
+		}
+		s.Endpoints++
 		if e.hook.Spec.Owner != "" {
 			s.Owned++
 		}

@@ -14,6 +14,7 @@ type question struct {
 	Revision uint64 `json:"revision,omitempty"` // of the webhook: the node answers once it uses this one
 	Hold     int64  `json:"hold,omitempty"`     // milliseconds since 1970 before which the endpoint wants nothing
 	Digest   bool   `json:"digest,omitempty"`   // asks for reply.Digest
+	Rewatch  bool   `json:"rewatch,omitempty"`  // a partition has a new leader: see Dispatcher.rewatch
 	// Attempts says which attempts to list; nil: none.
 	Attempts *protocol.WebhookAttemptQuery `json:"list_attempts,omitempty"`
 	// Redeliver is the start of a redelivery, "" for the remaining dead letters; nil: none.
@@ -55,6 +56,9 @@ func (d *Dispatcher) answer(q question) (r reply) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if q.Rewatch {
+		d.rewatch()
+	}
 	e := d.endpoints[q.ID]
 	if e == nil {
 		return r

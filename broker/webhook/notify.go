@@ -38,6 +38,9 @@ func (d *Dispatcher) notify(e *endpoint, kind string, at time.Time, detail map[s
 // notifyOnce publishes an event about an endpoint under an id. If another node publishes the same one, it is stored
 // once.
 func (d *Dispatcher) notifyOnce(e *endpoint, kind, id string, detail map[string]any) {
+	if e.pull != nil {
+		return
+	}
 	if matching.Covers(e.selectors, stateTopic) && kind != stateDisabled {
 		return // events about its own failures would fail, too, without end
 	}
@@ -90,6 +93,10 @@ func printable(r rune) rune {
 
 // noteGaps notes, and tells, which events were lost before they were delivered. d.mu is held.
 func (d *Dispatcher) noteGaps(n *reader, gaps []protocol.Gap) {
+	if n.leases != nil {
+		d.keepGaps(n, gaps)
+		return
+	}
 	d.counters.Gaps += uint64(len(gaps))
 	for _, g := range gaps {
 		n.markChanged()
@@ -109,10 +116,14 @@ func (d *Dispatcher) noteGaps(n *reader, gaps []protocol.Gap) {
 
 // mergeGaps returns two gaps of a topic as one if they touch, otherwise the later one.
 func mergeGaps(a, b protocol.Gap) protocol.Gap {
-	if a.Epoch == b.Epoch && a.Reason == b.Reason && a.From <= b.To+1 && b.From <= a.To+1 {
+	if gapsTouch(a, b) {
 		b.From, b.To = min(a.From, b.From), max(a.To, b.To)
 	}
 	return b
+}
+
+func gapsTouch(a, b protocol.Gap) bool {
+	return a.Epoch == b.Epoch && a.Reason == b.Reason && a.From <= b.To+1 && b.From <= a.To+1
 }
 
 // notifyVanished tells of an event that was lost before its turn came, with its offset if that is still known. d.mu
@@ -124,6 +135,10 @@ func (d *Dispatcher) notifyVanished(j job, after, upTo uint64) {
 			d.noteGaps(n, lost)
 			return
 		}
+	}
+	if n.leases != nil {
+		d.keepGaps(n, n.gapsAt(j.item))
+		return
 	}
 	d.counters.Gaps++
 	detail := map[string]any{"partition": n.lead.partition, "position": j.item.position}

@@ -23,6 +23,7 @@ type item struct {
 	next     int64  // when to try again
 	suspect  bool   // a failure of it has not counted against the endpoint
 
+	leased  bool           // a worker has it
 	sending bool           // its request is in flight
 	removed bool           // retention removed the event during the request
 	dead    *broker.Record // the event, or the last of its stream, that was dead-lettered during the request
@@ -56,6 +57,8 @@ type reader struct {
 	removed    []broker.Place   // undelivered events that retention removed, and that await their dead letter
 	removedFor string           // the owner for whom they are counted
 
+	leases *leases // nil for a webhook
+
 	inFlight int
 	unsaved  int // events that are done with, which is not replicated yet
 	dirty    bool
@@ -67,10 +70,15 @@ func newReader(e *endpoint, l *leadership, c consumer.Consumer, ordered bool, no
 		endpoint: e, lead: l, id: c.ID, epoch: c.Epoch, ordered: ordered, until: c.State.Until,
 		scanned: c.State.Floor, floor: c.State.Floor, open: map[uint64]*item{}, streams: map[string]*item{},
 	}
+	if e.pull != nil {
+		n.leases = &leases{gaps: c.State.Gaps}
+	}
 	for _, o := range c.State.Open {
 		it := &item{position: o.Position, topic: o.Topic, stream: o.Topic != "", attempts: int(o.Attempts), tries: int(o.Tries), first: o.First}
 		n.add(it)
-		if it.attempts > 0 { // the last leader's clock may have been wrong: it must not delay the event for long
+		if n.leases != nil {
+			n.restoreLease(it, o.Next, now)
+		} else if it.attempts > 0 { // the last leader's clock may have been wrong: it must not delay the event for long
 			it.next = min(o.Next, now.UnixMilli()+int64(delay(it.attempts)/time.Millisecond)*6/5)
 			n.ready = n.ready[:len(n.ready)-1]
 			n.waiting = append(n.waiting, it)
@@ -84,6 +92,7 @@ func newReader(e *endpoint, l *leadership, c consumer.Consumer, ordered bool, no
 
 func (n *reader) add(it *item) {
 	n.open[it.position] = it
+	n.touch(it)
 	if it.stream {
 		n.streams[it.topic] = it
 	}
@@ -94,6 +103,9 @@ func (n *reader) add(it *item) {
 // those that the endpoint accepts.
 func (n *reader) room() int {
 	free := consumer.MaxOpenEvents - len(n.open)
+	if n.leases != nil {
+		return min(free, pullReadAhead-len(n.ready))
+	}
 	if n.endpoint.breaker.rejecting {
 		return free
 	}
@@ -186,6 +198,9 @@ func (n *reader) markChanged() {
 // finds it up to a position, and returns the offset of the event before it.
 func (n *reader) complete(it *item, follow func(upTo uint64) (next, had uint64)) {
 	delete(n.open, it.position)
+	if n.touch(it); it.leased {
+		n.leases.held--
+	}
 	n.unsaved++
 	n.markChanged()
 	if !it.stream {
@@ -215,11 +230,14 @@ func (n *reader) readUpTo() uint64 {
 
 // done reports whether a replay has come to its end. A redelivery stays, to remember what it has covered.
 func (n *reader) done() bool {
-	return n.until != 0 && n.scanned >= n.until && len(n.open) == 0 && n.redelivery == nil
+	return n.until != 0 && n.scanned >= n.until && len(n.open) == 0 && n.redelivery == nil && !n.leases.pending()
 }
 
 // state returns what is replicated.
 func (n *reader) state() consumer.State {
+	if n.leases != nil {
+		return n.leaseState()
+	}
 	s := consumer.State{Floor: n.readUpTo(), Until: n.until, Hold: n.endpoint.hold, Failing: n.endpoint.failing}
 	if n.redelivery != nil {
 		s.Redelivery = n.redelivery.progress

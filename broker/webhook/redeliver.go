@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -114,8 +115,10 @@ func (d *Dispatcher) extendRedelivery(l *leadership, id string, remaining bool, 
 	r.requests++
 	clear(r.seen)
 	n.scanned, n.until = r.progress.Floor(), end
-	for _, it := range n.waiting {
-		if it.position > after {
+	for _, it := range slices.Clone(n.waiting) {
+		if it.position > after && n.leases != nil {
+			n.restart(it)
+		} else if it.position > after {
 			it.attempts, it.first, it.next = 0, 0, 1
 		}
 	}

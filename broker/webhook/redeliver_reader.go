@@ -81,6 +81,7 @@ func (d *Dispatcher) readSpan(n *reader, topic string, span consumer.Span, limit
 		for _, l := range list {
 			if n.open[l.position] == nil && !r.seen[l.id] {
 				n.open[l.position] = &item{position: l.position, topic: topic}
+				n.touch(n.open[l.position])
 				r.admit(n, n.open[l.position], l)
 			}
 		}
@@ -123,7 +124,7 @@ func (r *redelivery) admit(n *reader, it *item, l letter) {
 		r.seen[l.id], r.last[l.topic] = true, it
 	}
 	switch {
-	case it.tries > 0:
+	case it.tries > 0, it.first != 0: // it is queued or leased
 	case before != nil && n.open[before.position] == before && n.endpoint.hook.Spec.Ordering == orderingOrdered:
 		r.behind[before] = it
 	default:

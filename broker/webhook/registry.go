@@ -27,7 +27,8 @@ func (r Registry) Lookup(ctx context.Context, id, owner string) (spec protocol.W
 
 // Select describes a page of the webhooks that match a query.
 func (r Registry) Select(ctx context.Context, q protocol.WebhookQuery) (list protocol.WebhookList, err error) {
-	list.Webhooks, list.Next, err = mapPage(r.node.NewestCatalog(ctx).Webhooks, q, func(w *catalog.Webhook) (protocol.Webhook, error) {
+	_, webhooks := r.node.NewestCatalog(ctx).SplitWebhooks()
+	list.Webhooks, list.Next, err = mapPage(webhooks, q, func(w *catalog.Webhook) (protocol.Webhook, error) {
 		return r.inspect(ctx, w)
 	})
 	return list, err

@@ -150,16 +150,7 @@ func (d *Dispatcher) inspect(ctx context.Context, w *catalog.Webhook) (protocol.
 	if err != nil {
 		return v, err
 	}
-	oldest := int64(0)
-	for _, info := range append(list, redelivering) {
-		v.Lag.Events += info.Events
-		if info.Oldest != 0 && (oldest == 0 || info.Oldest < oldest) {
-			oldest = info.Oldest
-		}
-	}
-	if oldest != 0 {
-		v.Lag.OldestMS = max(d.now().Sub(time.Unix(0, oldest)).Milliseconds(), 0)
-	}
+	v.Lag = lagOf(append(list, redelivering), d.now())
 	var failing, hold int64
 	for _, r := range d.askAll(ctx, question{ID: w.ID}) {
 		failing, hold = max(failing, r.Failing), max(hold, r.Hold)
@@ -181,6 +172,16 @@ func (d *Dispatcher) inspect(ctx context.Context, w *catalog.Webhook) (protocol.
 		v.StateReason = "this node cannot decrypt the secret and sends nothing; check that webhook.key in its data directory is the cluster's"
 	}
 	return v, nil
+}
+
+// lagOf adds up the backlogs of partitions.
+func lagOf(list []broker.ConsumerInfo, now time.Time) (lag protocol.WebhookLag) {
+	for _, info := range list {
+		if lag.Events += info.Events; info.Oldest != 0 {
+			lag.OldestMS = max(lag.OldestMS, now.Sub(time.Unix(0, info.Oldest)).Milliseconds())
+		}
+	}
+	return lag
 }
 
 // List describes webhooks in the order of their ids: at most limit that come after an id.

@@ -36,10 +36,7 @@ func (d *Dispatcher) checkSpec(s *protocol.WebhookSpec, storedTypes []string) er
 	s.MaxAge = cmp.Or(s.MaxAge, defaultMaxAge.String())
 	s.Concurrency = cmp.Or(s.Concurrency, defaultConcurrency)
 	s.MaxAttempts = cmp.Or(s.MaxAttempts, defaultAttempts)
-	if len(s.Topics) == 0 {
-		return protocol.BadTopic.Errorf(`topics: name at least one topic or pattern, such as ["orders.**"]`)
-	}
-	if _, err := protocol.ParseSelectors(s.Topics); err != nil {
+	if err := checkTopics(s.Topics); err != nil {
 		return err
 	}
 	if err := d.checkURL(s.URL, s.Owner); err != nil {
@@ -57,6 +54,14 @@ func (d *Dispatcher) checkSpec(s *protocol.WebhookSpec, storedTypes []string) er
 		return protocol.UpgradePending.Errorf(`"verify": false needs every node to be upgraded; retry when the upgrade is complete`)
 	}
 	return cmp.Or(checkLimits(s), checkMaxAge(s), checkTypes(s, storedTypes, d.options.Upgraded()), d.formats.checkTypes(s, storedTypes))
+}
+
+func checkTopics(topics []string) error {
+	if len(topics) == 0 {
+		return protocol.BadTopic.Errorf(`topics: name at least one topic or pattern, such as ["orders.**"]`)
+	}
+	_, err := protocol.ParseSelectors(topics)
+	return err
 }
 
 // checkOwner validates an owner, which is compared with a token's sub byte for byte.

@@ -54,6 +54,10 @@ func (d *Dispatcher) endLeadership(l *leadership) {
 // endReader takes a reader away from its endpoint and its leadership. d.mu is held.
 func (d *Dispatcher) endReader(n *reader) {
 	n.ended = true
+	if n.leases != nil {
+		n.leases.commit.finish(broker.ErrOutcomeUnknown)
+		n.leases.commit = nil
+	}
 	n.lead.expirer.queued.add(n.removedFor, -len(n.removed))
 	n.removed = nil
 	delete(n.lead.readers, n.id)
@@ -94,7 +98,9 @@ func (d *Dispatcher) syncEndpoint(w *catalog.Webhook, key []byte) {
 	e := d.endpoints[w.ID]
 	if e == nil {
 		e = &endpoint{limit: 1}
-		d.endpoints[w.ID] = e
+		if d.endpoints[w.ID] = e; w.Pull != nil {
+			e.pull = &pullQueue{}
+		}
 	} else {
 		e.prepareChange(t)
 	}
@@ -137,6 +143,8 @@ func (d *Dispatcher) forget(id string) {
 	}
 	for _, n := range slices.Clone(e.readers) {
 		d.endReader(n)
+	}
+	for e.pull != nil && e.pull.unpark(nil) { // they find that the consumer is gone
 	}
 	d.logged -= len(e.log.ring)
 	e.stopping = true
@@ -223,6 +231,9 @@ func (d *Dispatcher) load(l *leadership) {
 	l.rematch()
 	d.pump()
 	d.spawn(func() { d.recreateConsumers(l) })
+	if consumers, _ := d.catalog.SplitWebhooks(); len(consumers) > 0 {
+		d.spawn(func() { d.askAll(d.running, question{Rewatch: true}) })
+	}
 }
 
 // finishReplay removes a replay that has come to its end. d.mu is held.

@@ -64,6 +64,33 @@ func (w currentWebhooks) Export(ctx context.Context, q protocol.WebhookQuery, se
 	return w.Registry.Export(ctx, q, secrets)
 }
 
+// currentConsumers describes consumers only from a current catalog.
+type currentConsumers struct {
+	webhook.Consumers
+	n *Node
+}
+
+func (c currentConsumers) Get(ctx context.Context, name string) (protocol.Consumer, error) {
+	if err := c.n.requireCurrentCatalog(ctx, "consumers"); err != nil {
+		return protocol.Consumer{}, err
+	}
+	return c.Consumers.Get(ctx, name)
+}
+
+func (c currentConsumers) List(ctx context.Context, after string, limit int) (protocol.ConsumerList, error) {
+	if err := c.n.requireCurrentCatalog(ctx, "consumers"); err != nil {
+		return protocol.ConsumerList{}, err
+	}
+	return c.Consumers.List(ctx, after, limit)
+}
+
+func (c currentConsumers) Export(ctx context.Context, after string, limit int) (protocol.ConsumerBackupList, error) {
+	if err := c.n.requireCurrentCatalog(ctx, "consumers"); err != nil {
+		return protocol.ConsumerBackupList{}, err
+	}
+	return c.Consumers.Export(ctx, after, limit)
+}
+
 // reportedPositions answers [broker.MethodPositions] for nodes of the first release, which lack it, from their reports.
 type reportedPositions struct {
 	brokerPeers

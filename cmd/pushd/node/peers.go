@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cluster/presence"
@@ -72,6 +73,9 @@ func (n *Node) answers() map[uint8]peer.Handler {
 		},
 		methodClock: func(context.Context, string, []byte) ([]byte, error) {
 			return binary.LittleEndian.AppendUint64(nil, uint64(n.clock.wall().UnixNano())), nil
+		},
+		internode.Leases: func(ctx context.Context, _ string, req []byte) ([]byte, error) {
+			return webhook.ConsumersOf(n.webhooks).Answer(ctx, req)
 		},
 		methodWebhooks:   func(_ context.Context, _ string, req []byte) ([]byte, error) { return n.webhooks.Answer(req) },
 		methodWebhookKey: func(context.Context, string, []byte) ([]byte, error) { return n.secrets.held(), nil },

@@ -17,6 +17,7 @@ import (
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/raftstore"
 )
@@ -49,8 +50,8 @@ func (n *Node) openWebhooks(run context.Context) error {
 	}
 	n.webhooks = webhook.New(webhook.Options{
 		TLS: trust, Transport: n.cfg.network.endpoints, CatchUp: n.catalog.Confirm, Protocol: n.spoken,
-		Broker: n.broker, Node: w, Log: n.log, Tracer: n.telemetry.Tracer(), Attempted: n.telemetry.Attempt, Own: n.ownAddress,
-		Proxy: n.cfg.WebhookProxy, Origin: n.cfg.WebhookOrigin, Formats: n.pusher.webhookFormats(),
+		Self: n.dir.NodeID, Call: w.call, Broker: n.broker, Node: w, Log: n.log, Tracer: n.telemetry.Tracer(), Attempted: n.telemetry.Attempt, Own: n.ownAddress,
+		Proxy: n.cfg.WebhookProxy, Origin: n.cfg.WebhookOrigin, AllowHosts: n.cfg.WebhookAllowHosts, Formats: n.pusher.webhookFormats(),
 		AllowPrivate: n.cfg.WebhookAllowPrivate, AllowHTTP: n.cfg.WebhookAllowHTTP, NoVerify: n.cfg.WebhookNoVerify, Now: n.clock.Now,
 	})
 	n.wg.Go(func() { w.keepKey(run) })
@@ -138,6 +139,11 @@ func (w *webhooks) Barrier(ctx context.Context, partition uint16) error {
 
 func (w *webhooks) Ask(ctx context.Context, req []byte) [][]byte {
 	return w.n.askAll(ctx, askTimeout, methodWebhooks, req)
+}
+
+func (w *webhooks) call(ctx context.Context, node string, req []byte) ([]byte, error) {
+	answer, err := w.n.link.Call(ctx, node, internode.Leases, req)
+	return answer, fromLink(err)
 }
 
 // Key returns the key once nothing is lost with this node's disk.

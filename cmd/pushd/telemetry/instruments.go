@@ -138,6 +138,17 @@ var instruments = []instrument{
 	counter("pushd.webhook.dead_letters", "{event}", "Events that were dead-lettered.", func(r *Reading) uint64 { return r.Webhook.Dead }),
 	counter("pushd.webhook.gaps", "{gap}", "Ranges of events that retention removed before webhook delivery.", func(r *Reading) uint64 { return r.Webhook.Gaps }),
 	counter("pushd.webhook.progress_entries", "{entry}", "Log entries that replicated the webhooks' progress.", func(r *Reading) uint64 { return r.Webhook.ProgressEntries }),
+
+	gauge("pushd.consumer.leases", "{event}", "Events that workers have leased from partitions that this node leads.", func(r *Reading) int { return r.Webhook.Consumers.Leases }),
+	gauge("pushd.consumer.queue", "{event}", "Events that consumers have not finished, in partitions that this node leads.", func(r *Reading) int { return r.Webhook.Consumers.Lag }),
+	gauge("pushd.consumer.near_retention", "{consumer}", "Consumers whose backlog approaches a limit of its topic's retention.", func(r *Reading) int { return r.Webhook.Consumers.NearRetention }),
+	gauge("pushd.consumer.at_limit", "{consumer}", "Consumers whose new events wait at the limit of leases or retries.", func(r *Reading) int { return r.Webhook.Consumers.AtLimit }),
+	gauge("pushd.consumer.waiting_pulls", "{request}", "Pulls that wait for events on this node.", func(r *Reading) int { return r.Webhook.Consumers.WaitingPulls }),
+	counter("pushd.consumer.acks", "{event}", "Events that workers acknowledged.", func(r *Reading) uint64 { return r.Webhook.Consumers.Acks }),
+	counter("pushd.consumer.failures", "{event}", "Nacks and expired leases.", func(r *Reading) uint64 { return r.Webhook.Consumers.Failures }),
+	counter("pushd.consumer.expired_leases", "{event}", "Leases that expired.", func(r *Reading) uint64 { return r.Webhook.Consumers.Expired }),
+	counter("pushd.consumer.dead_letters", "{event}", "Events that consumers dead-lettered.", func(r *Reading) uint64 { return r.Webhook.Consumers.Dead }),
+	counter("pushd.consumer.gaps", "{gap}", "Ranges of events that were removed before a worker got them.", func(r *Reading) uint64 { return r.Webhook.Consumers.Gaps }),
 }
 
 func (d *instrument) make(m metric.Meter) (metric.Float64Observable, error) {

@@ -1,0 +1,272 @@
+package webhook
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/internal/internode"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/input"
+)
+
+// Consumers manages consumers and serves their workers. A consumer is a webhook without a URL: workers pull its events.
+type Consumers struct{ d *Dispatcher }
+
+// ConsumersOf returns the consumers of a dispatcher.
+func ConsumersOf(d *Dispatcher) Consumers { return Consumers{d} }
+
+// Guard returns a context in which a change first passes the consumer's topics to mayAct, and returns its error.
+func (Consumers) Guard(ctx context.Context, mayAct func(topics []string) error) context.Context {
+	return context.WithValue(ctx, callerKey{}, caller{mayAct: func(s *protocol.WebhookSpec) error { return mayAct(s.Topics) }})
+}
+
+func (c Consumers) supported() error {
+	if !internode.Level(c.d.options.Protocol).Has(internode.Consumers) {
+		return protocol.UpgradePending.Errorf("consumers need every node to be upgraded; retry when the upgrade is complete")
+	}
+	return nil
+}
+
+// find returns a consumer. It asks the catalog's leader only for one that this node lacks: a change returns after the
+// reachable nodes have it.
+func (c Consumers) find(ctx context.Context, name string) (*catalog.Webhook, error) {
+	if w := c.d.node.Catalog().Consumer(name); w != nil {
+		return w, nil
+	}
+	if err := c.supported(); err != nil {
+		return nil, err
+	}
+	if w := c.d.node.NewestCatalog(ctx).Consumer(name); w != nil {
+		return w, nil
+	}
+	if err := c.d.confirmer.confirm(ctx, time.Now().Add(-confirmedFor)); err != nil { // workers stop at a 404
+		return nil, protocol.NoLeader.Errorf("this node cannot confirm with a quorum that its consumers are current; retry, or use another node")
+	}
+	if w := c.d.node.Catalog().Consumer(name); w != nil {
+		return w, nil
+	}
+	return nil, errNoSuchConsumer(name)
+}
+
+func errNoSuchConsumer(name string) error {
+	return protocol.NoSuchConsumer.Errorf("there is no consumer %q; GET /v1/consumers lists them", shorten(name, 64))
+}
+
+func leaseOf(w *catalog.Webhook) time.Duration {
+	lease, _ := time.ParseDuration(w.Pull.Lease) // checked by newConsumer
+	return lease
+}
+
+func specOf(w *catalog.Webhook) protocol.ConsumerSpec {
+	return protocol.ConsumerSpec{Topics: w.Spec.Topics, Types: w.Spec.Types, Ordering: w.Spec.Ordering, Lease: w.Pull.Lease, MaxAttempts: w.Spec.MaxAttempts}
+}
+
+// Lookup returns a consumer's settings, which the caller must not modify.
+func (c Consumers) Lookup(ctx context.Context, name string) (protocol.ConsumerSpec, error) {
+	w, err := c.find(ctx, name)
+	if err != nil {
+		return protocol.ConsumerSpec{}, err
+	}
+	return specOf(w), nil
+}
+
+// newConsumer validates a spec and returns its registration.
+func (c Consumers) newConsumer(name string, s protocol.ConsumerSpec) (*catalog.Webhook, error) {
+	if err := cmp.Or(c.supported(), protocol.CheckConsumerName(name)); err != nil {
+		return nil, err
+	}
+	w := &catalog.Webhook{
+		ID: catalog.ConsumerID(name, rand.Text()[:idLength]), Revision: 1, Epoch: 1, Created: c.d.now().UTC(), Verified: true,
+		Pull: &catalog.Pull{Name: name, Lease: cmp.Or(s.Lease, protocol.DefaultLease.String()), Key: NewKey()},
+		Spec: protocol.WebhookSpec{
+			Topics: s.Topics, Types: s.Types, Ordering: cmp.Or(s.Ordering, orderingParallel), MaxAttempts: cmp.Or(s.MaxAttempts, defaultAttempts),
+			Concurrency: defaultConcurrency, MaxAge: defaultMaxAge.String(), // unused
+		},
+	}
+	lease, err := input.Duration(w.Pull.Lease)
+	if err != nil {
+		return nil, protocol.BadRequest.Errorf("lease: %v", err)
+	}
+	if lease < protocol.MinLease || lease > protocol.MaxLease {
+		return nil, protocol.BadRequest.Errorf("lease %s: must be 1s to 12h", protocol.Quote(s.Lease))
+	}
+	if leaseOf(w) != lease {
+		w.Pull.Lease = lease.String()
+	}
+	return w, cmp.Or(checkTopics(s.Topics), checkLimits(&w.Spec), checkTypes(&w.Spec, nil, true))
+}
+
+// Put creates a consumer, or updates its lease and max_attempts. Once it returns, no later event is missed.
+func (c Consumers) Put(ctx context.Context, name string, spec protocol.ConsumerSpec) (v protocol.Consumer, created bool, err error) {
+	w, err := c.newConsumer(name, spec)
+	if err != nil {
+		return v, false, err
+	}
+	if err := callerOf(ctx).check(w); err != nil {
+		return v, false, err
+	}
+	if created, err = c.create(ctx, w, spec.After, true); err == nil && !created {
+		err = c.update(ctx, w)
+	}
+	if err != nil {
+		return v, false, err
+	}
+	if v, err = c.Get(ctx, name); err != nil { // a partition cannot be asked, but the change is stored
+		return describeConsumer(w), created, nil
+	}
+	return v, created, nil
+}
+
+// create stores a consumer unless its name exists. If fresh is set, it removes the dead letters of an earlier one.
+func (c Consumers) create(ctx context.Context, w *catalog.Webhook, after string, fresh bool) (created bool, err error) {
+	d, name := c.d, w.Pull.Name
+	if d.node.NewestCatalog(ctx).Consumer(name) != nil {
+		return false, nil
+	}
+	if err := d.broker.CheckStart(w.Spec.Topics, after); err != nil {
+		return false, err
+	}
+	if err := d.confirmer.confirm(ctx, time.Now()); err != nil {
+		return false, protocol.NoLeader.Errorf("the consumer was not created: %v; retry", err)
+	}
+	if fresh && d.node.Catalog().Consumer(name) == nil {
+		if err := c.deleteDeadLetters(ctx, w); err != nil {
+			return false, err
+		}
+	}
+	err = Registry{d}.add(ctx, w, after)
+	if other := d.node.NewestCatalog(ctx).Consumer(name); err != nil && other != nil && other.ID != w.ID {
+		return false, nil // the sweep removes what add has left
+	}
+	if err == nil {
+		c.spread(ctx, w.ID, w.Revision)
+	}
+	return err == nil, err
+}
+
+func (c Consumers) update(ctx context.Context, wanted *catalog.Webhook) error {
+	w, err := c.find(ctx, wanted.Pull.Name)
+	switch {
+	case protocol.CodeOf(err) == protocol.NoSuchConsumer:
+		return protocol.Conflict.Errorf("consumer %s was deleted concurrently; retry", wanted.Pull.Name)
+	case err != nil:
+		return err
+	case !sameSet(w.Spec.Topics, wanted.Spec.Topics) || !sameSet(w.Spec.Types, wanted.Spec.Types) || w.Spec.Ordering != wanted.Spec.Ordering:
+		return protocol.Conflict.Errorf("consumer %s exists with other topics, types or ordering, which cannot change; delete it first, or use another name", w.Pull.Name)
+	case w.Pull.Lease == wanted.Pull.Lease && w.Spec.MaxAttempts == wanted.Spec.MaxAttempts:
+		return nil // every worker may repeat the request when it starts
+	}
+	return c.act(ctx, w, func(ctx context.Context) error {
+		return c.d.change(ctx, w.ID, func(next *catalog.Webhook) error {
+			next.Pull = &catalog.Pull{Name: w.Pull.Name, Lease: wanted.Pull.Lease, Key: w.Pull.Key}
+			next.Spec.MaxAttempts = wanted.Spec.MaxAttempts
+			return nil
+		})
+	})
+}
+
+func sameSet(a, b []string) bool {
+	return slices.Equal(slices.Compact(slices.Sorted(slices.Values(a))), slices.Compact(slices.Sorted(slices.Values(b))))
+}
+
+// act runs an operation of webhooks on a consumer, and waits until the other nodes know its effect.
+func (c Consumers) act(ctx context.Context, w *catalog.Webhook, operation func(ctx context.Context) error) error {
+	if err := operation(withConsumers(ctx)); err != nil {
+		return errOfConsumer(w, err)
+	}
+	revision := uint64(math.MaxUint64) // no node has it, so each confirms its catalog
+	if changed := c.d.node.Catalog().Webhook(w.ID); changed != nil {
+		revision = changed.Revision
+	}
+	c.spread(ctx, w.ID, revision)
+	return nil
+}
+
+// errOfConsumer rewords the error of an operation of webhooks.
+func errOfConsumer(w *catalog.Webhook, err error) error {
+	switch e, ok := errors.AsType[*protocol.Error](err); {
+	case !ok:
+		return err
+	case e.Code == protocol.NoSuchWebhook:
+		return errNoSuchConsumer(w.Pull.Name)
+	default:
+		return e.Code.Errorf("%s", strings.ReplaceAll(e.Detail, "webhook "+w.ID, "consumer "+w.Pull.Name))
+	}
+}
+
+// spread waits until the reachable nodes use a revision, or know that the consumer was deleted.
+func (c Consumers) spread(ctx context.Context, id string, revision uint64) {
+	c.d.askAll(ctx, question{ID: id, Revision: revision})
+}
+
+// Delete removes a consumer with its progress, leases and dead letters.
+func (c Consumers) Delete(ctx context.Context, name string) error {
+	w, err := c.findNewest(ctx, name)
+	if err != nil {
+		return err
+	}
+	if err := c.act(ctx, w, func(ctx context.Context) error { return c.d.Delete(ctx, w.ID) }); err != nil {
+		return err
+	}
+	if c.d.node.Catalog().Consumer(name) == nil {
+		if err := c.deleteDeadLetters(ctx, w); err != nil {
+			c.d.log.Info("a deleted consumer's dead letters stay until they expire or its name is used again", "consumer", name, "err", err)
+		}
+	}
+	return nil
+}
+
+func (c Consumers) findNewest(ctx context.Context, name string) (*catalog.Webhook, error) {
+	c.d.node.NewestCatalog(ctx)
+	return c.find(ctx, name)
+}
+
+func (c Consumers) deleteDeadLetters(ctx context.Context, w *catalog.Webhook) error {
+	if err := c.d.broker.DeleteTopic(ctx, deadTopicOf(w)); protocol.CodeOf(err) != protocol.NoSuchTopic {
+		return err
+	}
+	return nil
+}
+
+// Replay delivers events again from a start position, as [Dispatcher.Replay] does. An ordered consumer rewinds, which
+// ends the leases of the events that it will deliver again.
+func (c Consumers) Replay(ctx context.Context, name, after string) (protocol.Consumer, error) {
+	return c.actAndGet(ctx, name, func(ctx context.Context, id string) error {
+		_, err := c.d.Replay(ctx, id, after)
+		return err
+	})
+}
+
+// Redeliver delivers dead letters again, as [Registry.Redeliver] does.
+func (c Consumers) Redeliver(ctx context.Context, name, after string) (protocol.Consumer, error) {
+	return c.actAndGet(ctx, name, func(ctx context.Context, id string) error { return c.d.redeliver(ctx, id, after) })
+}
+
+func (c Consumers) actAndGet(ctx context.Context, name string, operation func(ctx context.Context, id string) error) (protocol.Consumer, error) {
+	w, err := c.findNewest(ctx, name)
+	if err == nil {
+		err = c.act(ctx, w, func(ctx context.Context) error { return operation(ctx, w.ID) })
+	}
+	if err != nil {
+		return protocol.Consumer{}, err
+	}
+	return c.Get(ctx, name)
+}
+
+// DeadLetters reads a page of a consumer's dead letters, as [Registry.DeadLetters] does.
+func (c Consumers) DeadLetters(ctx context.Context, name, after string, limit int, visible func(topic string) bool) (broker.Batch, error) {
+	w, err := c.find(ctx, name)
+	if err != nil {
+		return broker.Batch{}, err
+	}
+	b, err := Registry{c.d}.DeadLetters(withConsumers(ctx), w.ID, after, limit, visible)
+	return b, errOfConsumer(w, err)
+}

@@ -1,0 +1,186 @@
+package webhook
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/protocol"
+)
+
+func describeConsumer(w *catalog.Webhook) protocol.Consumer {
+	return protocol.Consumer{
+		Name: w.Pull.Name, Topics: w.Spec.Topics, Types: append([]string{}, w.Spec.Types...), Ordering: w.Spec.Ordering, Lease: w.Pull.Lease,
+		LeaseMS: leaseOf(w).Milliseconds(), MaxAttempts: w.Spec.MaxAttempts, State: protocol.ConsumerActive, Created: w.Created,
+	}
+}
+
+// Get describes a consumer from the replicated state of its partitions.
+func (c Consumers) Get(ctx context.Context, name string) (protocol.Consumer, error) {
+	w, err := c.findNewest(ctx, name)
+	if err != nil {
+		return protocol.Consumer{}, err
+	}
+	return c.inspect(ctx, w)
+}
+
+func inspection(w *catalog.Webhook) broker.ConsumerQuery {
+	return broker.ConsumerQuery{ID: w.ID, Also: consumerIDs(w)[2:], Topics: w.Spec.Topics, Inspect: true}
+}
+
+func (c Consumers) inspect(ctx context.Context, w *catalog.Webhook) (protocol.Consumer, error) {
+	v := describeConsumer(w)
+	list, err := c.d.everywhere(ctx, inspection(w))
+	if err != nil {
+		return v, err
+	}
+	q := redeliveryQuery(c.d.node.Catalog(), w)
+	q.Inspect = true
+	redelivering, err := c.d.broker.Consumer(ctx, q)
+	if err != nil {
+		return v, err
+	}
+	list = append(list, redelivering)
+	var risk, limit string
+	for _, info := range list {
+		v.Leased += info.Leased
+		risk, limit = max(risk, info.Risk), max(limit, limitReached(info))
+	}
+	if risk != "" {
+		risk = "retention will soon remove events: " + risk + "; add workers, or raise the limit with 'pushctl policies set'"
+	}
+	v.Lag, v.StateReason = lagOf(list, c.d.now()), strings.Trim(risk+"; "+limit, "; ")
+	return v, nil
+}
+
+// limitReached says why a partition's new events wait, and returns "" if they do not.
+func limitReached(info broker.ConsumerInfo) string {
+	switch {
+	case info.Leased >= maxLeases:
+		return fmt.Sprintf("new events wait: a partition has reached its limit of %d leases", maxLeases)
+	case info.Leased+info.Retrying >= consumer.MaxOpenEvents:
+		return fmt.Sprintf("new events wait: a partition has reached its limit of %d events that await a retry or are leased", consumer.MaxOpenEvents)
+	}
+	return ""
+}
+
+// List describes at most limit consumers whose names come after a name.
+func (c Consumers) List(ctx context.Context, after string, limit int) (list protocol.ConsumerList, err error) {
+	if err := c.supported(); err != nil {
+		return list, err
+	}
+	list.Consumers, list.Next, err = consumerPage(c.d.node.NewestCatalog(ctx), after, limit, func(w *catalog.Webhook) (protocol.Consumer, error) {
+		return c.inspect(ctx, w)
+	})
+	return list, err
+}
+
+// consumerPage is mapPage for consumers, with names in place of ids.
+func consumerPage[T any](c *catalog.Catalog, after string, limit int, convert func(*catalog.Webhook) (T, error)) (list []T, next string, err error) {
+	consumers, _ := c.SplitWebhooks()
+	list, next, err = mapPage(consumers, protocol.WebhookQuery{After: catalog.ConsumerID(after, "~"), Limit: limit}, convert)
+	if next != "" {
+		next = c.Webhook(next).Pull.Name
+	}
+	return list, next, err
+}
+
+// Export returns a page of consumers for a backup. Leases and attempts are not part of it.
+func (c Consumers) Export(ctx context.Context, after string, limit int) (list protocol.ConsumerBackupList, err error) {
+	list.Consumers, list.Next, err = consumerPage(c.d.node.NewestCatalog(ctx), after, limit, func(w *catalog.Webhook) (protocol.ConsumerBackup, error) {
+		oldest, err := Registry{c.d}.oldestUndelivered(ctx, w)
+		return protocol.ConsumerBackup{Name: w.Pull.Name, Created: w.Created, Spec: specOf(w), ResumeAt: oldest}, err
+	})
+	return list, err
+}
+
+// Import restores a consumer, and keeps the dead letters that were restored before it. An existing one stays unchanged.
+func (c Consumers) Import(ctx context.Context, b protocol.ConsumerBackup) (protocol.Consumer, error) {
+	w, err := c.newConsumer(b.Name, b.Spec)
+	if err != nil {
+		return protocol.Consumer{}, err
+	}
+	if !b.Created.IsZero() {
+		w.Created = b.Created
+	}
+	if _, err := c.create(ctx, w, resumeAt(b.ResumeAt), false); err != nil {
+		return protocol.Consumer{}, err
+	}
+	if w, err = c.find(ctx, b.Name); err != nil {
+		return protocol.Consumer{}, err
+	}
+	return describeConsumer(w), nil
+}
+
+// ConsumerStats are the figures of consumers in the partitions that this node leads.
+type ConsumerStats struct {
+	Acks     uint64
+	Failures uint64 // nacks and expired leases
+	Expired  uint64 // leases
+	Dead     uint64 // events that were dead-lettered
+	Gaps     uint64
+
+	Leases        int
+	WaitingPulls  int // that this node serves
+	Lag           int // unfinished events; this and what follows is a few seconds old
+	NearRetention int // consumers whose backlog approaches a retention limit
+	AtLimit       int // consumers whose new events wait at a limit
+}
+
+// backlogs is the latest measurement of a partition's consumers. The dispatcher's mutex guards it.
+type backlogs struct {
+	running bool
+	next    time.Time
+	byID    map[string]broker.ConsumerInfo // without the consumers that have no backlog
+}
+
+// measure updates the backlogs from time to time, so that a scrape need not scan them. d.mu is held.
+func (l *leadership) measure(now time.Time) {
+	b := &l.backlogs
+	if b.running || now.Before(b.next) {
+		return
+	}
+	behind := map[*catalog.Webhook]bool{}
+	for _, n := range l.readers {
+		if n.leases != nil && n.redelivery == nil && (!n.tail || len(n.open) > 0) {
+			behind[n.endpoint.hook] = true
+		}
+	}
+	if b.next, b.running = now.Add(measurePeriod), len(behind) > 0; !b.running {
+		b.byID = nil
+		return
+	}
+	l.d.spawn(func() {
+		found := map[string]broker.ConsumerInfo{}
+		for w := range behind {
+			q := inspection(w)
+			q.Partition = l.partition
+			found[w.ID], _ = l.d.broker.Consumer(l.ctx, q) // fails only without a quorum
+		}
+		l.d.mu.Lock()
+		defer l.d.mu.Unlock()
+		b.running, b.byID, b.next = false, found, now.Add(max(measurePeriod, min(50*time.Since(now), time.Minute)))
+	})
+}
+
+// add adds a consumer's present figures. d.mu is held.
+func (s *ConsumerStats) add(e *endpoint) {
+	var risk, limit bool
+	for _, n := range e.readers {
+		s.Leases += n.leases.held
+		info := n.lead.backlogs.byID[n.id]
+		s.Lag += int(info.Events)
+		risk, limit = risk || info.Risk != "", limit || limitReached(info) != ""
+	}
+	s.WaitingPulls += e.pull.waiting
+	if risk {
+		s.NearRetention++
+	}
+	if limit {
+		s.AtLimit++
+	}
+}

@@ -1,0 +1,60 @@
+package webhook
+
+import (
+	"slices"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/matching"
+	"github.com/pushd/pushd/protocol"
+)
+
+// keepGaps stores gaps in a consumer's state until a pull reports them. d.mu is held.
+func (d *Dispatcher) keepGaps(n *reader, gaps []protocol.Gap) {
+	if len(gaps) == 0 {
+		return
+	}
+	d.counters.Consumers.Gaps += uint64(len(gaps))
+	for _, g := range gaps {
+		n.addGap(g)
+	}
+	n.markChanged()
+	n.lead.changed(0, 0)
+	d.enqueue(n.endpoint)
+}
+
+// gapsAt returns the gap of a lost event whose topic may be unknown. If the log no longer says, it has no offsets.
+func (n *reader) gapsAt(it *item) []protocol.Gap {
+	selectors := n.endpoint.selectors
+	_, gaps, _ := broker.PlacesOf(n.lead.expirer.partition(), selectors, it.position-1, it.position, 1, func(topic string) bool {
+		return matching.Covers(selectors, topic)
+	})
+	if len(gaps) > 0 {
+		return gaps
+	}
+	if it.topic != "" {
+		return []protocol.Gap{{Topic: it.topic, Reason: protocol.GapExpired}}
+	}
+	for _, s := range selectors {
+		gaps = append(gaps, protocol.Gap{Topic: s.String(), Reason: protocol.GapExpired})
+	}
+	return gaps
+}
+
+// addGap keeps a gap for the next pull. Beyond a limit, only the selector of its topic is kept.
+func (n *reader) addGap(g protocol.Gap) {
+	s := n.leases
+	if len(s.gaps) >= consumer.MaxGaps/4 {
+		i := slices.IndexFunc(n.endpoint.selectors, func(sel protocol.Selector) bool { return sel.Match(g.Topic) })
+		g = protocol.Gap{Topic: n.endpoint.selectors[max(i, 0)].String(), Reason: g.Reason}
+	}
+	for i, before := range s.gaps {
+		if before.Topic == g.Topic && gapsTouch(before, g) {
+			s.gaps[i] = mergeGaps(before, g)
+			return
+		}
+	}
+	if len(s.gaps) < consumer.MaxGaps/2 { // the other half is for told
+		s.gaps = append(s.gaps, g)
+	}
+}

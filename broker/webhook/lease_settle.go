@@ -1,0 +1,134 @@
+package webhook
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/protocol"
+)
+
+const reasonNacked = "rejected by a worker (nack with dead)"
+
+// settling is the part of an ack, nack, release or extend that concerns one partition, on its leader.
+type settling struct {
+	d       *Dispatcher
+	call    *leaseCall
+	readers []*reader           // the consumer's in the partition, its own first
+	doomed  map[*reader][]*item // to be dead-lettered
+}
+
+// settle applies a call to its receipts, and returns once that is replicated. Even a receipt that changes nothing waits
+// for an entry: what finished its event may not be replicated yet, and this node may have been deposed.
+func (d *Dispatcher) settle(ctx context.Context, c *leaseCall) (r leaseReply, err error) {
+	d.mu.Lock()
+	routing, current := d.routingOf(c.Partition)
+	readers, err := d.readersFor(c)
+	if err != nil || !current {
+		d.mu.Unlock()
+		return r, broker.ErrNotLeader
+	}
+	s := settling{d: d, call: c, readers: readers, doomed: map[*reader][]*item{}}
+	r.Codes = make([]protocol.Code, len(c.Receipts))
+	for i, given := range c.Receipts {
+		if r.Codes[i] = protocol.NoLeader; routing.PartitionOf(given.Topic) == c.Partition {
+			r.Codes[i] = s.apply(given)
+		}
+	}
+	if c.Op == opUndo {
+		d.undo(readers, c.Token, c.Gaps)
+	}
+	for n, items := range s.doomed {
+		d.mu.Unlock()
+		reason := reasonAttempts
+		if c.Op == opDead {
+			reason = reasonNacked
+		}
+		err = cmp.Or(d.bury(n, items, reason, "a worker nacked the event"), err)
+		d.mu.Lock()
+	}
+	commits := make([]*commit, len(readers))
+	for i, n := range readers {
+		commits[i] = n.commit()
+	}
+	d.enqueue(readers[0].endpoint)
+	d.mu.Unlock()
+	return r, cmp.Or(readers[0].lead.await(ctx, commits...), err)
+}
+
+// routingOf returns the routing table, and whether it has all splits of a partition. Without them, an event that has
+// moved to a child would look finished. d.mu is held.
+func (d *Dispatcher) routingOf(partition uint16) (routing catalog.Routing, current bool) {
+	routing = d.node.Catalog().Routing()
+	splitter, ok := broker.SplitterOf(d.broker, partition)
+	return routing, ok && !slices.ContainsFunc(splitter.Splits(), func(s catalog.Split) bool { return int(s.Child) >= routing.Count() })
+}
+
+// apply settles one receipt. It returns "" for success, and [protocol.NoLeader] if the caller should retry.
+func (s *settling) apply(r receipt) protocol.Code {
+	op, n := s.call.Op, s.readers[0].lead.readers[s.call.ID+r.Reader]
+	if n == nil || !n.owes(broker.Place{Position: r.Position, Topic: r.Topic}) { // a replay's reader ends after its last event
+		if op == opAck || op != opExtend && s.call.Again {
+			return ""
+		}
+		return protocol.LeaseLost
+	}
+	it := n.open[r.Position]
+	switch {
+	case it == nil || it.first&^tokenReturned != r.Token:
+		if (op == opNack || op == opRelease) && s.call.Again {
+			return "" // the first call has freed the event
+		}
+		return protocol.LeaseLost
+	case it.sending:
+		return protocol.NoLeader
+	case !it.leased && isLeased(s.readers, it.position):
+		return protocol.LeaseLost
+	case op == opAck:
+		if !it.leased {
+			n.unqueue(it)
+		}
+		s.d.counters.Consumers.Acks++
+		s.d.finishItem(n, it, &broker.Record{Position: r.Position, Event: protocol.Event{Offset: r.Offset}})
+	case it.first&tokenReturned == 0:
+		s.applyToLease(n, it)
+	case op == opExtend:
+		return protocol.LeaseLost
+	case op == opDead, op == opNack && n.spent(it):
+		n.unqueue(it)
+		s.doom(n, it)
+	}
+	return ""
+}
+
+// applyToLease changes a lease that its worker has not given back. It may have expired.
+func (s *settling) applyToLease(n *reader, it *item) {
+	c, now := s.call, s.d.now()
+	switch n.revive(it); c.Op {
+	case opExtend:
+		n.hold(it, now.Add(cmp.Or(c.Duration, leaseOf(n.endpoint.hook))).UnixMilli())
+	case opRelease:
+		n.giveBack(it)
+	default:
+		n.unhold(it)
+		it.attempts++
+		it.first |= tokenReturned
+		s.d.counters.Consumers.Failures++
+		switch {
+		case c.Op == opDead || n.spent(it):
+			s.doom(n, it)
+		case c.Duration < 0:
+			n.postpone(it, now.Add(jitter(delay(it.attempts))).UnixMilli(), now.UnixMilli())
+		default:
+			n.postpone(it, now.Add(c.Duration).UnixMilli(), now.UnixMilli())
+		}
+	}
+}
+
+func (s *settling) doom(n *reader, it *item) {
+	it.sending, it.next = true, s.d.now().Add(readRetry).UnixMilli() // after a failover, the repeated call comes first
+	n.touch(it)
+	s.doomed[n] = append(s.doomed[n], it)
+}

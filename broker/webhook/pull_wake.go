@@ -1,0 +1,155 @@
+package webhook
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+)
+
+// pulls is what a node keeps for all consumers.
+type pulls struct {
+	leaders sync.Map // the node that last led each partition
+	waiting int      // pulls; guarded by the dispatcher's mutex
+}
+
+// pullQueue connects the waiting pulls of one consumer with its events. A waiting pull costs no call and no polling:
+// it is parked on its node, and leaders wake the nodes in turn. The dispatcher's mutex guards it.
+type pullQueue struct {
+	// On the node that serves workers.
+	waiting int
+	parked  []chan []offer // longest waiting first; each has capacity 1
+	next    uint16         // the partition that the next pull takes from first
+
+	// On a leader.
+	watchers []string      // nodes with parked pulls, longest waiting first
+	waking   bool          // wakeWatchers is running
+	taken    chan struct{} // capacity 1: a pull has taken its events
+	turn     int           // among the readers of a partition
+	lastTake time.Time
+}
+
+// unpark passes offers to the pull that has waited longest, and reports whether there was one.
+func (q *pullQueue) unpark(offers []offer) bool {
+	if len(q.parked) == 0 {
+		return false
+	}
+	q.parked[0] <- offers
+	q.parked = slices.Delete(q.parked, 0, 1)
+	return true
+}
+
+// wake passes a leader's offers to a parked pull.
+func (d *Dispatcher) wake(c *leaseCall) (r leaseReply) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if e := d.endpoints[c.ID]; e != nil && e.pull != nil {
+		r.Woken = e.pull.unpark(offersOf(c.From, c.Ready))
+		r.More = len(e.pull.parked) > 0
+	}
+	return r
+}
+
+// rewatch has one parked pull of each consumer survey the nodes again: a new leader may not know of it. d.mu is held.
+func (d *Dispatcher) rewatch() {
+	for _, e := range d.endpoints {
+		if e.pull != nil {
+			e.pull.unpark(nil)
+		}
+	}
+}
+
+// peek reports the consumer's events in each partition that this node serves.
+func (d *Dispatcher) peek(c *leaseCall) (r leaseReply) {
+	e := d.lockConsumer(c.ID)
+	defer d.mu.Unlock()
+	if e == nil {
+		return r
+	}
+	r.Ready = e.leasable()
+	for _, n := range e.readers {
+		l := n.lead
+		if events, served := r.Ready[l.partition]; served && events == 0 && (n.pulling || n.tail && l.position < d.broker.Position(l.partition)) {
+			r.Ready[l.partition] = stillReading
+		}
+	}
+	if c.Watch && !slices.Contains(e.pull.watchers, c.From) {
+		e.pull.watchers = append(e.pull.watchers, c.From)
+	}
+	return r
+}
+
+// lockConsumer takes d.mu and returns a consumer's endpoint, nil if this node's catalog lacks it.
+func (d *Dispatcher) lockConsumer(id string) *endpoint {
+	d.mu.Lock()
+	if d.endpoints[id] == nil {
+		d.mu.Unlock()
+		d.sync()
+		d.mu.Lock()
+	}
+	if e := d.endpoints[id]; e != nil && e.pull != nil {
+		return e
+	}
+	return nil
+}
+
+// leasable returns how many events a pull can get from each partition that this node serves.
+func (e *endpoint) leasable() map[uint16]int {
+	ready := map[uint16]int{}
+	for _, n := range e.readers {
+		if n.lead.open() {
+			ready[n.lead.partition] += n.leasable()
+		}
+	}
+	return ready
+}
+
+func (e *endpoint) hasLeasable() bool {
+	return slices.ContainsFunc(e.readers, func(n *reader) bool { return n.leasable() > 0 })
+}
+
+// announce wakes waiting pulls if a consumer has events. d.mu is held.
+func (d *Dispatcher) announce(e *endpoint) {
+	if q := e.pull; !q.waking && len(q.watchers) > 0 && e.hasLeasable() {
+		q.waking = true
+		d.spawn(func() { d.wakeWatchers(e) })
+	}
+}
+
+// wakeWatchers wakes one node after another while events are left. Waking all would let the nearest worker win always.
+func (d *Dispatcher) wakeWatchers(e *endpoint) {
+	q := e.pull
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for len(q.watchers) > 0 && e.hasLeasable() && d.running.Err() == nil {
+		node, call := q.watchers[0], &leaseCall{Op: opWake, ID: e.hook.ID, From: d.options.Self, Ready: e.leasable()}
+		q.watchers, q.taken = slices.Delete(q.watchers, 0, 1), make(chan struct{}, 1)
+		over := q.taken
+		d.spawn(func() { d.wakeWatcher(e, node, call, over) })
+		d.mu.Unlock()
+		select {
+		case <-over:
+		case <-time.After(wakeTurn):
+		}
+		d.mu.Lock()
+	}
+	q.waking = false
+}
+
+// wakeWatcher wakes a node, and queues it again if it has further pulls. It signals over if none was woken.
+func (d *Dispatcher) wakeWatcher(e *endpoint, node string, call *leaseCall, over chan struct{}) {
+	r, err := d.callLease(d.running, node, call, askTimeout)
+	if !r.Woken {
+		signal(over)
+	}
+	for try := 1; err != nil && try < maxWakeTries && broker.Pause(d.running, min(pollPeriod<<try, askTimeout)); try++ {
+		r, err = d.callLease(d.running, node, call, askTimeout)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if r.More && !slices.Contains(e.pull.watchers, node) {
+		e.pull.watchers = append(e.pull.watchers, node)
+		d.announce(e)
+	}
+}
