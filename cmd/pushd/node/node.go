@@ -201,7 +201,7 @@ func (n *Node) openStore() (err error) {
 	n.catalog = catalog.NewView(n.catalogState, catalogLog{n})
 	n.broker = broker.New(broker.Options{
 		Self: n.dir.NodeID, Dir: n.dir.File("part"), Peers: reportedPositions{newBrokerPeers(n.link, n.gossip), n}, Log: n.log, Damaged: n.partitionDamaged, Answered: n.telemetry.Publish, Fatal: n.segmentFailed, Now: n.clock.Now,
-		Catalog: n.catalog, Protocol: n.spoken,
+		Catalog: n.catalog, Protocol: n.spoken, CommitInterval: n.cfg.CommitInterval,
 		RewriteRate: n.cfg.TransferMiB << 20 / 2, // each byte is read and written
 	})
 	options := raftstore.Options{

@@ -214,6 +214,7 @@ func (w *webhooks) keep(key []byte) {
 // that the next leader sends nothing twice.
 func (n *Node) transfer(g *raftstore.Group) func(ctx context.Context, to string) error {
 	return func(ctx context.Context, to string) error {
+		defer n.broker.SuspendCommitInterval()()
 		if g.ID() == datadir.CatalogGroup || n.webhooks == nil {
 			return g.TransferLeadership(ctx, to)
 		}
