@@ -1,5 +1,5 @@
-// Package webhook sends events to HTTP endpoints. A webhook is a reader whose progress is replicated. The leader of
-// each partition sends what the partition has for it, and the next leader goes on where the last one stopped.
+// Package webhook sends events to HTTP endpoints, and leases them to the workers of [Consumers]. Both are readers whose
+// progress is replicated. The leader of each partition hands over its events, and the next one continues from there.
 //
 // # Promises
 //
@@ -14,25 +14,31 @@
 //   - In ordered mode, the next event of a topic is sent when the one before it is done. An event that fails holds up
 //     its own topic only.
 //   - An endpoint that hangs or fails never delays the events of others. What waits for it costs a few dozen bytes for
-//     each event.
+//     each event. Rejected events delay the same endpoint's other events by seconds.
 //   - Requests go to the open internet only. The address is checked when the connection is made. A proxy is given
 //     the checked address. There are no redirects and no decompression.
 //   - Secrets are stored under a key that is in no log and no snapshot.
+//   - A consumer's event has one lease at a time. A pull, ack, nack or extend returns after its change is replicated,
+//     so leases survive failovers and splits, and an acknowledged event returns only in a replay.
 //
 // # Parts, in the order of a delivery
 //
 //	sync leadership match    partitions that this node leads: taking over, offering new events, saving progress
 //	reader                   one webhook in one partition: which events are open (no I/O, no clock)
-//	dispatcher               endpoints take turns within the limits
-//	endpoint breaker         what may be sent to a URL now (no I/O, no clock)
-//	attempt request signature egress proxy trace   one POST, and its span
+//	dispatcher pool          endpoints take turns within the limits
+//	endpoint breaker untried what may be sent to a URL now (no I/O, no clock)
+//	attempt request signature egress allow proxy trace   one POST, and its span
 //	answer outcome           what the answer means, and what happens then
 //	notify                   events about endpoints; gaps
-//	expiry expiry_scan deadletter   dead letters, and the backlog that retention is about to remove
+//	expiry expiry_scan deadletter*   dead letters, and the backlog that retention is about to remove
+//	redeliver*               requests to redeliver; the reader of dead letters
 //	confirm                  proof that the catalog is current
 //	replay idempotency       starting a replay; repeated registrations
 //	service spec verify handshake test_resend revision nodes   registrations, the handshake, single requests, other nodes
 //	seal attempts metrics    secrets at rest; the last attempts; counters
+//	consumers*               registrations of consumers; their state, backups and metrics
+//	pull* receipt            the node that serves a worker: waiting, and routing to the leaders
+//	lease*                   a partition's leader: granting, settling and replicating leases
 //
 // # Concurrency
 //
