@@ -132,7 +132,9 @@ func (p *pull) await(ctx context.Context, wait, pause time.Duration) (offers []o
 	}
 	leaderless := maps.Clone(p.unseen)
 	offers = p.d.survey(ctx, p.hook, wait > 0, func(o offer) bool {
-		delete(leaderless, o.partition)
+		if o.events != drained {
+			delete(leaderless, o.partition)
+		}
 		if o.events == 0 {
 			delete(p.unseen, o.partition)
 		}

@@ -48,7 +48,7 @@ type leaseCall struct {
 
 // leaseReply is the response to a leaseCall.
 type leaseReply struct {
-	Ready map[uint16]int `json:"ready,omitempty"` // peek: events by partition; stillReading if there may be some
+	Ready map[uint16]int `json:"ready,omitempty"` // peek: events by partition, or stillReading or drained
 
 	Woken bool `json:"woken,omitempty"`
 	More  bool `json:"more,omitempty"` // wake: further pulls are waiting
@@ -61,7 +61,11 @@ type leaseReply struct {
 	Codes []protocol.Code `json:"codes,omitempty"` // one per receipt; "" for success
 }
 
-const stillReading = -1
+// Numbers of events that say that a leader cannot tell.
+const (
+	stillReading = -1
+	drained      = -2
+)
 
 // Answer responds to a request that another node made through [Options.Call].
 func (c Consumers) Answer(ctx context.Context, req []byte) ([]byte, error) {
@@ -112,10 +116,11 @@ func (d *Dispatcher) callLease(ctx context.Context, node string, c *leaseCall, t
 	return r, err
 }
 
-// readersFor returns a consumer's readers in a partition, its own first, if this node can serve them. d.mu is held.
+// readersFor returns a consumer's readers in a partition, its own first, if this node can serve them. A drain
+// stops only takes, so that workers keep their leases during a slow split. d.mu is held.
 func (d *Dispatcher) readersFor(c *leaseCall) ([]*reader, error) {
 	l := d.led[c.Partition]
-	if l == nil || !l.open() || l.readers[c.ID] == nil || l.readers[c.ID].leases == nil {
+	if l == nil || !l.loaded || c.Op == opTake && !l.open() || l.readers[c.ID] == nil || l.readers[c.ID].leases == nil {
 		return nil, broker.ErrNotLeader
 	}
 	list := []*reader{l.readers[c.ID]}
@@ -131,7 +136,7 @@ func (d *Dispatcher) readersFor(c *leaseCall) ([]*reader, error) {
 type offer struct {
 	node      string
 	partition uint16
-	events    int // or stillReading
+	events    int // or stillReading or drained
 }
 
 func offersOf(node string, ready map[uint16]int) (list []offer) {

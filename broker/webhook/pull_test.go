@@ -136,8 +136,8 @@ func TestAPullWithoutALeaderIsAnErrorAndDrainIgnoresLeases(t *testing.T) {
 		if _, _, err := w.edge.Pull(t.Context(), "jobs", 1, 0, 0); protocol.CodeOf(err) != protocol.NoLeader {
 			t.Errorf("got %v, want no_leader", err)
 		}
-		time.AfterFunc(time.Second, reopen)
 		w.ack(r...)
+		time.AfterFunc(time.Second, reopen)
 		w.wantPull("a/2#1")
 	})
 }

@@ -70,7 +70,7 @@ func (d *Dispatcher) peek(c *leaseCall) (r leaseReply) {
 	r.Ready = e.leasable()
 	for _, n := range e.readers {
 		l := n.lead
-		if events, served := r.Ready[l.partition]; served && events == 0 && (n.pulling || n.tail && l.position < d.broker.Position(l.partition)) {
+		if r.Ready[l.partition] == 0 && (n.pulling || n.tail && l.position < d.broker.Position(l.partition)) {
 			r.Ready[l.partition] = stillReading
 		}
 	}
@@ -94,12 +94,14 @@ func (d *Dispatcher) lockConsumer(id string) *endpoint {
 	return nil
 }
 
-// leasable returns how many events a pull can get from each partition that this node serves.
+// leasable returns how many events a pull can get from each partition that this node leads.
 func (e *endpoint) leasable() map[uint16]int {
 	ready := map[uint16]int{}
 	for _, n := range e.readers {
 		if n.lead.open() {
 			ready[n.lead.partition] += n.leasable()
+		} else {
+			ready[n.lead.partition] = drained
 		}
 	}
 	return ready
