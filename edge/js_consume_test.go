@@ -44,7 +44,7 @@ async function work({ events, handler, ms = 1000, refuse, result, gaps, stop = (
   return seen;
 }
 const takes = (ms) => (_, { signal }) => pause(ms, signal);
-const noLeader = { code: "no_leader", retry_after_ms: 100 };
+const noLeader = { code: "no_leader" };
 `
 
 func TestTheJavaScriptWorker(t *testing.T) {

@@ -10,6 +10,7 @@ const PULL_WAIT_MS = 15000;
 const PULL_GRACE_MS = 200; // for the last pull to return: nobody could release what an aborted one has leased
 const EMPTY_PULL_MS = 50; // least time per empty pull, because a draining node does not wait
 const SETTLE_MS = 30000; // how long storing a result is retried
+const RECEIPT_STATUS = new Map([["bad_receipt", 400], ["no_such_consumer", 404], ["lease_lost", 409]]); // a receipt's other errors are temporary
 
 /** One call of client.consume. */
 export class ConsumerWorker {
@@ -165,7 +166,7 @@ export class ConsumerWorker {
         this.settleFailures = 0;
         if (results?.length !== batch.length) throw new PushdError("unreachable", "the response is not from pushd; check the proxy");
         batch.forEach(({ resolve }, i) => {
-          const err = results[i].error && replyError(results[i].error);
+          const { error } = results[i], err = error && replyError({ ...error, status: RECEIPT_STATUS.get(error.code) ?? 503 });
           if (err?.temporary) this.client.leave(base); // it may be cut off from the leader
           resolve(err);
         });
