@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"path"
 	"slices"
@@ -242,6 +243,26 @@ func TestAPullMayWaitLongerThanTheTimeout(t *testing.T) {
 		results, err := c.Ack(t.Context(), "jobs", []string{pulled.Events[0].Receipt, "x"})
 		if err != nil || results[0] != nil || protocol.CodeOf(results[1]) != protocol.BadReceipt {
 			t.Errorf("got %v, %v, want success and bad_receipt", results, err)
+		}
+	})
+}
+
+func TestNackAndExtendSendTheirOptions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []string
+		c := inBubble(t, Options{}, func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			got = append(got, r.URL.Path+" "+string(body))
+			_, _ = io.WriteString(w, `{"results":[{}]}`)
+		})
+		_, nackErr := c.Nack(t.Context(), "jobs", []string{"r"}, NackOptions{Delay: time.Minute})
+		_, extendErr := c.Extend(t.Context(), "jobs", []string{"r"}, time.Hour)
+		want := []string{`/v1/consumers/jobs/nack {"receipts":["r"],"delay":"1m0s"}`, `/v1/consumers/jobs/extend {"receipts":["r"],"lease":"1h0m0s"}`}
+		if err := errors.Join(nackErr, extendErr); err != nil || !slices.Equal(got, want) {
+			t.Errorf("got %q, %v, want %q", got, err, want)
+		}
+		if _, err := c.Ack(t.Context(), "jobs", []string{"r", "s"}); err == nil {
+			t.Error("got nil for one result to two receipts, want an error")
 		}
 	})
 }
