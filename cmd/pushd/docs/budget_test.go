@@ -1,0 +1,51 @@
+package docs
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// writtenPages returns the source of every page that is not generated, by name.
+func writtenPages(t *testing.T) map[string]string {
+	t.Helper()
+	sources := map[string]string{}
+	for _, p := range append([]Page{{Name: index}}, Pages()...) {
+		text, err := files.ReadFile(p.Name + ".md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p.Group != generatedGroup {
+			sources[p.Name] = string(text)
+		}
+	}
+	return sources
+}
+
+func TestTheGuideStaysShort(t *testing.T) {
+	const budget = 38_000 * 105 / 100 // words, as wc -w counts them
+	words := 0
+	for _, text := range writtenPages(t) {
+		words += len(strings.Fields(text))
+	}
+	if words > budget {
+		t.Errorf("got %d words in the written pages, want at most %d: remove repetition, or move details to a DESIGN.md", words, budget)
+	}
+}
+
+func TestReleasesAreNamedByNumber(t *testing.T) {
+	hash := regexp.MustCompile(`\b(?:[0-9a-f]{7,12}|[0-9a-f]{40})\b`)
+	versionRow := regexp.MustCompile(`(?m)^\| \[?\d+\.\d+.*$`)
+	code := regexp.MustCompile("(?ms)^```.*?^```$")
+	for name, text := range writtenPages(t) {
+		if name == "release-notes" {
+			text = versionRow.ReplaceAllString(text, "")
+		}
+		for _, word := range hash.FindAllString(code.ReplaceAllString(text, ""), -1) {
+			// The hash of 0.2 has no letter.
+			if strings.ContainsAny(word, "0123456789") && strings.ContainsAny(word, "abcdef") || word == "8493560" {
+				t.Errorf("%s.md: got the commit hash %s, want a version number; only the table in release-notes.md has hashes", name, word)
+			}
+		}
+	}
+}
