@@ -195,3 +195,24 @@ func TestARedeliveryIsRefusedWithAReason(t *testing.T) {
 		})
 	}
 }
+
+func TestAConsumerGetsExpiredEventsBackAndLearnsOfRemovedDeadLetters(t *testing.T) {
+	testWorkers(t, 3, protocol.ConsumerSpec{Topics: []string{"a"}}, func(t *testing.T, w *workers) {
+		w.setPolicy(protocol.Policy{Pattern: "a", MaxAge: "4s"})
+		w.setPolicy(protocol.Policy{Pattern: protocol.ConsumerDeadPrefix + "*", MaxEvents: 2})
+		w.publishMany("a", 3)
+		time.Sleep(6 * time.Second)
+		listed, err := w.edge.DeadLetters(t.Context(), "jobs", "", 10, func(string) bool { return true })
+		if got := listed.Items; err != nil || len(got) != 3 || got[0].Gap == nil {
+			t.Fatalf("got %+v, %v, want a gap and two dead letters", got, err)
+		}
+		if _, err := w.edge.Redeliver(t.Context(), "jobs", ""); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		got := w.pull(10)
+		if len(got.Events) != 2 || nameOf(got.Events[0]) != "a/2#1" || !slices.ContainsFunc(got.Gaps, func(g protocol.Gap) bool { return g == *listed.Items[0].Gap }) {
+			t.Errorf("got %+v, want a/2, a/3 and the gap", got)
+		}
+	})
+}
