@@ -93,7 +93,7 @@ var mayImport = map[string][]string{
 	"cmd/pushctl":                   {"cmd/pushd/cli"},
 	"cmd/pushd/cli":                 {"cmd/pushd/internal/inbound", "protocol", "protocol/retention", "protocol/wire", "protocol/client", "cluster/peer", "edge/auth", "cmd/pushd/datadir", "cmd/pushd/docs", "cmd/pushd/node", "cmd/pushd/recovery", "cmd/pushd/internal/outbox", "edge/pusher"},
 	"integration":                   {"protocol", "protocol/retention", "protocol/wire", "protocol/client", "cmd/pushd/node", "integration/memnet", "integration/netns", "integration/nemesis", "integration/oracle", "integration/internal/postgres"},
-	"cmd/pushd/internal/inbound":    {"protocol", "protocol/wire", "edge/api"},
+	"cmd/pushd/internal/inbound":    {"protocol", "protocol/wire", "broker", "edge/api"},
 	"cmd/pushd/internal/outbox":     {"protocol", "protocol/client"},
 	"edge/internal/multi":           {"protocol", "protocol/wire", "broker", "edge/access", "edge/api", "edge/encoding", "edge/internal/httpconn", "edge/internal/loop", "edge/internal/session", "edge/internal/sse", "edge/query"},
 	"edge/pusher":                   {"protocol", "protocol/retention", "protocol/wire", "broker", "broker/catalog", "edge/api", "edge/encoding", "edge/internal/loop", "edge/internal/session", "edge/internal/socket", "edge/query", "edge/websocket"},

@@ -100,6 +100,11 @@ func TestProvidersDeliverToEveryNode(t *testing.T) {
 		}
 		return nil
 	})
+	wantRejectionsShown(t, edge, file)
+}
+
+func wantRejectionsShown(t *testing.T, edge *process, file string) {
+	t.Helper()
 	var shown strings.Builder
 	shown.WriteString(edge.stderr.String() + printed(t, "config", "show", "--sources-file", file))
 	for _, path := range []string{"/debug/config", "/metrics", "/v1/rejections"} {
