@@ -17,12 +17,19 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// snapshotTopics selects everything that can be read, the system's records too.
-var snapshotTopics = []string{"**", "$webhook.**", "$presence.**"}
+// snapshotTopics selects everything that can be read, the system's records too. Without consumers it omits their dead
+// letters, which need another permission.
+func snapshotTopics(consumers bool) []string {
+	list := []string{"**", "$webhook.**", "$presence.**"}
+	if consumers {
+		list = append(list, "$consumer.**")
+	}
+	return list
+}
 
-func isSaved(topic string) bool {
+func isSaved(selectors []string, topic string) bool {
 	first, _, _ := strings.Cut(topic, ".")
-	return !protocol.IsSystemTopic(topic) || slices.Contains(snapshotTopics, first+".**")
+	return !protocol.IsSystemTopic(topic) || slices.Contains(selectors, first+".**")
 }
 
 // SaveSnapshot writes the cluster's events and policies to w, and returns how many
@@ -63,7 +70,7 @@ func (a *Admin) lastOffsets(ctx context.Context) (unread, error) {
 			return nil, err
 		}
 		for _, t := range list.Topics {
-			if (t.Events > 0 || t.Ended) && isSaved(t.Topic) {
+			if t.Events > 0 || t.Ended {
 				all[t.Topic] = t
 			}
 		}
@@ -85,7 +92,7 @@ func (a *Admin) snapshotHead(ctx context.Context) (*wire.SnapshotHead, error) {
 	return &wire.SnapshotHead{ClusterID: cluster.ClusterID, Taken: time.Now().UTC(), Partitions: len(cluster.Partitions), Policies: policies.Policies}, nil
 }
 
-// RestoreSnapshot stores the events, policies and revocations of a snapshot. Events keep their
+// RestoreSnapshot stores the events, policies, revocations and consumers of a snapshot. Events keep their
 // offsets, ids and times; each topic begins a new epoch. Policies that exist already
 // stay as they are. The restore fails at a topic that exists already. If it failed, call
 // it again with the same snapshot: it continues where it was. If only is not empty, it

@@ -3,10 +3,12 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -26,10 +28,11 @@ type RestoreReport struct {
 	Revocations      int `json:"revocations,omitempty"`
 	Webhooks         int `json:"webhooks,omitempty"`          // including those that existed, which are not changed
 	DisabledWebhooks int `json:"disabled_webhooks,omitempty"` // of Webhooks; their state_reason says why
+	Consumers        int `json:"consumers,omitempty"`         // including those that existed, which are not changed
 }
 
 // Restore is [Admin.RestoreSnapshot] with options. It restores revocations before the events that they protect, and
-// webhooks last. A webhook resumes at the time of its oldest undelivered event.
+// consumers and webhooks last. Each resumes at the time of its oldest undelivered event.
 func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (RestoreReport, error) {
 	r, err := inTimeOrder(r)
 	if err != nil {
@@ -37,8 +40,11 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Res
 	}
 	s := restorer{admin: a, options: o, events: restore{client: a.client}}
 	err = wire.ReadSnapshot(r, func(p wire.SnapshotPart) error { return s.add(ctx, p) })
-	if s.report.RestoreResult = s.events.total; err == nil && !o.NoWebhooks {
-		err = s.restoreWebhooks(ctx)
+	if s.report.RestoreResult = s.events.total; err != nil {
+		return s.report, err
+	}
+	if err = s.restoreConsumers(ctx); !o.NoWebhooks {
+		err = errors.Join(err, s.restoreWebhooks(ctx))
 	}
 	return s.report, err
 }
@@ -51,6 +57,7 @@ type restorer struct {
 	events      restore
 	revocations []protocol.Revocation // not sent yet
 	webhooks    []*protocol.WebhookBackup
+	consumers   []*protocol.ConsumerBackup
 }
 
 func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
@@ -69,6 +76,8 @@ func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
 		s.revocations = append(s.revocations, *p.Revocation)
 	case p.Webhook != nil && all:
 		s.webhooks = append(s.webhooks, p.Webhook)
+	case p.Consumer != nil && all:
+		s.consumers = append(s.consumers, p.Consumer)
 	case p.Event != nil && (all || slices.ContainsFunc(s.options.Topics, func(t protocol.Selector) bool { return t.Match(p.Event.Topic) })):
 		return s.events.add(ctx, p.Event)
 	case p.End != nil:
@@ -77,26 +86,42 @@ func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
 	return nil
 }
 
-// restoreWebhooks continues past a webhook that this cluster rejects. Events that an earlier run restored may have been
-// retimed, too.
-func (s *restorer) restoreWebhooks(ctx context.Context) (failure error) {
-	for _, w := range s.webhooks {
+// restoreConsumers starts a consumer with a backlog at the oldest event if times have changed, so that it skips none.
+func (s *restorer) restoreConsumers(ctx context.Context) error {
+	return restoreEach(s.consumers, "consumer", &s.report.Consumers, func(c *protocol.ConsumerBackup) (string, error) {
+		if s.report.Retimed > 0 && !c.ResumeAt.IsZero() {
+			c.ResumeAt = time.Unix(1, 0).UTC()
+		}
+		_, err := sendJSON[protocol.Consumer](ctx, s.admin.client, http.MethodPost, consumerBackupsPath, c)
+		return c.Name, err
+	})
+}
+
+// restoreWebhooks assumes that events which an earlier run restored may have been retimed, too.
+func (s *restorer) restoreWebhooks(ctx context.Context) error {
+	return restoreEach(s.webhooks, "webhook", &s.report.Webhooks, func(w *protocol.WebhookBackup) (string, error) {
 		if s.report.Retimed+s.report.Known > 0 && !w.ResumeAt.IsZero() {
 			w.Disabled = cmp.Or(w.Disabled, reasonRetimed)
 		}
 		restored, err := sendJSON[protocol.Webhook](ctx, s.admin.client, http.MethodPost, webhookBackupsPath, w)
-		if err != nil {
-			if failure = fmt.Errorf("webhook %s: %w", protocol.Quote(w.ID), err); !final(err) {
-				break
-			}
-			continue
-		}
-		if s.report.Webhooks++; restored.State == protocol.WebhookDisabled {
+		if err == nil && restored.State == protocol.WebhookDisabled {
 			s.report.DisabledWebhooks++
+		}
+		return w.ID, err
+	})
+}
+
+// restoreEach continues past an item that this cluster rejects, and counts the others.
+func restoreEach[T any](items []T, kind string, restored *int, restore func(T) (name string, err error)) (failure error) {
+	for _, item := range items {
+		if name, err := restore(item); err == nil {
+			*restored++
+		} else if failure = fmt.Errorf("%s %s: %w", kind, protocol.Quote(name), err); !final(err) {
+			break
 		}
 	}
 	if failure != nil {
-		return fmt.Errorf("restored %d of %d webhooks; %w", s.report.Webhooks, len(s.webhooks), failure)
+		return fmt.Errorf("restored %d of %d %ss; %w", *restored, len(items), kind, failure)
 	}
 	return nil
 }

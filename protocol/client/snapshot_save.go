@@ -15,11 +15,15 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-const webhookBackupsPath = "/v1/cluster/webhooks"
+const (
+	webhookBackupsPath  = "/v1/cluster/webhooks"
+	consumerBackupsPath = "/v1/cluster/consumers"
+)
 
 // BackupOptions select what a snapshot contains besides events and policies.
 type BackupOptions struct {
 	Revocations    bool
+	Consumers      bool // with their dead letters
 	Webhooks       bool
 	WebhookSecrets bool                     // with Webhooks: their secrets and header values, unencrypted
 	Stale          bool                     // save the server's own state if it cannot reach a quorum; acknowledged events may be missing
@@ -47,17 +51,18 @@ type BackupResult struct {
 	Events      uint64 `json:"events"`
 	Webhooks    int    `json:"webhooks,omitempty"`
 	Revocations int    `json:"revocations,omitempty"`
+	Consumers   int    `json:"consumers,omitempty"`
 }
 
 // Backup is [Admin.SaveSnapshot] with options. If w is a regular file and the snapshot needs nothing of format 2, it is
-// written in format 1, which every release reads.
+// written in format 1, which every release reads. Only a snapshot with consumers has format 3.
 func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (BackupResult, error) {
 	b := backup{admin: a, options: o, out: bufio.NewWriter(w)}
 	markPlain := plainMarker(w)
 	if o.Stale {
 		ctx = context.WithValue(ctx, acceptStale{}, true)
 	}
-	// The topics are listed before the webhooks, so every listed event is either delivered or in a webhook's backlog.
+	// The topics are listed before the webhooks and consumers, so every listed event is either delivered or in a backlog.
 	for _, step := range []func(context.Context) error{b.saveHead, b.saveRevocations, b.readWebhooks, b.saveEvents} {
 		if err := step(ctx); err != nil {
 			return b.BackupResult, err
@@ -91,10 +96,12 @@ type backup struct {
 	out      *bufio.Writer
 	extended bool // a frame needs format 2
 
-	topics   unread // at the start; Ended is cleared once the end is saved
-	webhooks []protocol.WebhookBackup
-	late     time.Time // of the oldest saved event that was stored after the start
-	newest   int64     // time of the newest saved event
+	topics    unread   // at the start; Ended is cleared once the end is saved
+	selectors []string // of the topics to save
+	webhooks  []protocol.WebhookBackup
+	consumers []protocol.ConsumerBackup
+	late      time.Time // of the oldest saved event that was stored after the start
+	newest    int64     // time of the newest saved event
 }
 
 func (b *backup) saveHead(ctx context.Context) error {
@@ -105,9 +112,31 @@ func (b *backup) saveHead(ctx context.Context) error {
 	if b.topics, err = b.admin.lastOffsets(ctx); err != nil {
 		return err
 	}
+	if err := b.readConsumers(ctx); err != nil { // they decide the format
+		return err
+	}
+	b.selectors = snapshotTopics(len(b.consumers) > 0)
+	maps.DeleteFunc(b.topics, func(topic string, _ protocol.TopicInfo) bool { return !isSaved(b.selectors, topic) })
+	preamble := wire.AppendSnapshotPreamble(nil, true)
+	if len(b.consumers) > 0 {
+		preamble = wire.AppendSnapshotPreambleWithConsumers(nil)
+	}
 	text, err := wire.AppendSnapshotHead(nil, head)
-	copy(text, wire.AppendSnapshotPreamble(nil, true))
+	copy(text, preamble)
 	return b.write(text, err)
+}
+
+func (b *backup) readConsumers(ctx context.Context) error {
+	for after, more := "", b.options.Consumers; more; more = after != "" {
+		page, err := getJSON[protocol.ConsumerBackupList](ctx, b.admin.client, consumerBackupsPath+"?"+pageQuery(after, 0).Encode())
+		if code := protocol.CodeOf(err); after == "" && (code == protocol.NoSuchRoute || code == protocol.UpgradePending) {
+			return nil // the cluster cannot have any
+		} else if err != nil {
+			return fmt.Errorf("consumers: %w", err)
+		}
+		b.consumers, after = append(b.consumers, page.Consumers...), page.Next
+	}
+	return nil
 }
 
 func (b *backup) write(frame []byte, err error) error {
@@ -158,7 +187,7 @@ func (b *backup) saveEvents(ctx context.Context) error {
 	maps.DeleteFunc(missing, func(_ string, t protocol.TopicInfo) bool { return t.Events == 0 })
 	stalled := 0
 	for after, upToDate := "earliest", false; !upToDate && len(missing) > 0; {
-		page, err := b.admin.client.history(ctx, snapshotTopics, after, protocol.MaxPageEvents)
+		page, err := b.admin.client.history(ctx, b.selectors, after, protocol.MaxPageEvents)
 		if err != nil {
 			return err
 		}
@@ -228,7 +257,7 @@ func (b *backup) saveExpiredEnds() error {
 	return nil
 }
 
-// finish writes the webhooks and the end. Events that were stored during the backup count as undelivered.
+// finish writes the webhooks, the consumers and the end. Events that were stored during the backup count as undelivered.
 func (b *backup) finish() error {
 	for _, w := range b.webhooks {
 		w.ResumeAt = earlier(w.ResumeAt, b.late)
@@ -236,6 +265,13 @@ func (b *backup) finish() error {
 			return err
 		}
 		b.Webhooks, b.extended = b.Webhooks+1, true
+	}
+	for _, c := range b.consumers {
+		c.ResumeAt = earlier(c.ResumeAt, b.late)
+		if err := b.write(wire.AppendSnapshotConsumer(b.out.AvailableBuffer(), &c)); err != nil {
+			return err
+		}
+		b.Consumers, b.extended = b.Consumers+1, true
 	}
 	return cmp.Or(b.write(wire.AppendSnapshotEnd(nil, b.Events), nil), b.out.Flush())
 }

@@ -19,18 +19,20 @@ import (
 //	frame: length u32 | CRC-32C u32 | kind byte and body, both under the checksum
 //	kind 1: head, JSON   2: event, as AppendEvent   3: end, JSON
 //	version 2 adds extended events, 4: revocation, JSON (before the events) and 5: webhook, JSON (after them)
+//	version 3 adds 6: consumer, JSON (after the events)
 //
 // The first frame is the head and the last one the end, so that a truncated file is
 // noticed. The events of a topic are in their order.
 const (
 	snapshotMagic   = "pushdsnp"
-	snapshotVersion = 2 // the newest
+	snapshotVersion = 3 // the newest
 
 	snapshotHead       byte = 1
 	snapshotEvent      byte = 2
 	snapshotEnd        byte = 3
 	snapshotRevocation byte = 4
 	snapshotWebhook    byte = 5
+	snapshotConsumer   byte = 6
 
 	snapshotPreamble = len(snapshotMagic) + 4
 	snapshotFrame    = 8
@@ -62,6 +64,7 @@ type SnapshotPart struct {
 
 	Revocation *protocol.Revocation
 	Webhook    *protocol.WebhookBackup
+	Consumer   *protocol.ConsumerBackup
 }
 
 // AppendSnapshotPreamble appends the bytes before the first frame. A file is extended (format 2) if it may have
@@ -69,9 +72,14 @@ type SnapshotPart struct {
 func AppendSnapshotPreamble(dst []byte, extended bool) []byte {
 	version := uint32(1)
 	if extended {
-		version = snapshotVersion
+		version = 2
 	}
 	return binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), version)
+}
+
+// AppendSnapshotPreambleWithConsumers is [AppendSnapshotPreamble] for a file that may also have consumers (format 3).
+func AppendSnapshotPreambleWithConsumers(dst []byte) []byte {
+	return binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), 3)
 }
 
 // AppendSnapshotHead appends the beginning of a snapshot file: the preamble of format 1, and the head.
@@ -87,6 +95,11 @@ func AppendSnapshotRevocation(dst []byte, r *protocol.Revocation) ([]byte, error
 // AppendSnapshotWebhook appends a webhook.
 func AppendSnapshotWebhook(dst []byte, w *protocol.WebhookBackup) ([]byte, error) {
 	return appendJSONFrame(dst, snapshotWebhook, w)
+}
+
+// AppendSnapshotConsumer appends a consumer.
+func AppendSnapshotConsumer(dst []byte, c *protocol.ConsumerBackup) ([]byte, error) {
+	return appendJSONFrame(dst, snapshotConsumer, c)
 }
 
 func appendJSONFrame(dst []byte, kind byte, v any) ([]byte, error) {
@@ -164,6 +177,8 @@ func (p *SnapshotPart) decode(kind byte, body []byte) error {
 		err = json.Unmarshal(body, &p.Revocation)
 	case snapshotWebhook:
 		err = json.Unmarshal(body, &p.Webhook)
+	case snapshotConsumer:
+		err = json.Unmarshal(body, &p.Consumer)
 	case snapshotEvent:
 		r := NewBinaryReader(body)
 		e := r.ReadEvent()

@@ -18,7 +18,7 @@ import (
 func snapshotCommand() *cli.Command {
 	return &cli.Command{
 		Name: "snapshot", Usage: "save all events and policies to a file, and restore them",
-		Description: `A snapshot contains the policies, the revocations and every retained event acknowledged
+		Description: `A snapshot contains the policies, revocations, consumers and every retained event acknowledged
 before it started. Webhooks are optional. It excludes keys and presence.
 FILE - is standard output or input. save compresses a FILE named *.gz; restore and inspect read gzip.`,
 		Subcommands: []*cli.Command{
@@ -68,7 +68,7 @@ func saveSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 		defer saving.line.clear()
 		result, err = cl.Admin().Backup(c.Context, w, client.BackupOptions{
 			Revocations: mayReadRevocations(c, cl), Webhooks: c.Bool("webhooks") || c.Bool("webhook-secrets"), WebhookSecrets: c.Bool("webhook-secrets"),
-			Stale:    c.Bool("stale"),
+			Consumers: mayReadConsumers(c, cl), Stale: c.Bool("stale"),
 			Progress: func(done, total uint64) { saving.pass(float64(done), float64(total)) },
 		})
 		return err
@@ -81,7 +81,7 @@ func saveSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 		client.BackupResult
 		Bytes int64 `json:"bytes"`
 	}{path, result, size}
-	noteSnapshotExtras(c, "saved", result.Webhooks, result.Revocations)
+	noteSnapshotExtras(c, "saved", result.Webhooks, result.Revocations, result.Consumers)
 	return list(p, saved, []any{saved}, []string{"FILE", "EVENTS", "BYTES"}, func(any) []string {
 		return []string{path, fmt.Sprint(result.Events), fmt.Sprint(size)}
 	})
@@ -100,7 +100,20 @@ func mayReadRevocations(c *cli.Context, cl *client.Client) bool {
 	return !denied
 }
 
-func noteSnapshotExtras(c *cli.Context, verb string, webhooks, revocations int) {
+// mayReadConsumers is mayReadRevocations for consumers.
+func mayReadConsumers(c *cli.Context, cl *client.Client) bool {
+	_, err := cl.Admin().Consumers(c.Context, "", 1)
+	denied := protocol.CodeOf(err) == protocol.Forbidden
+	if denied {
+		warnf(c, "consumers are not saved; that needs the admin permission on %s", protocol.ConsumersTopic)
+	}
+	return !denied
+}
+
+func noteSnapshotExtras(c *cli.Context, verb string, webhooks, revocations, consumers int) {
+	if consumers > 0 {
+		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %s %d consumers\n", verb, consumers)
+	}
 	if webhooks+revocations > 0 {
 		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %s %d webhooks and %d revocations\n", verb, webhooks, revocations)
 	}
@@ -153,7 +166,7 @@ func restoreSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 }
 
 func printRestore(c *cli.Context, p *printer, result client.RestoreReport, err error) error {
-	noteSnapshotExtras(c, "restored", result.Webhooks, result.Revocations)
+	noteSnapshotExtras(c, "restored", result.Webhooks, result.Revocations, result.Consumers)
 	if result.DisabledWebhooks > 0 {
 		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: warning: %d webhooks are disabled; 'pushctl webhooks info ID' shows why\n", result.DisabledWebhooks)
 	}
@@ -186,6 +199,7 @@ type snapshotExtras struct {
 	Webhooks    int  `json:"webhooks,omitempty"`
 	Secrets     bool `json:"webhook_secrets,omitempty"`
 	Revocations int  `json:"revocations,omitempty"`
+	Consumers   int  `json:"consumers,omitempty"`
 }
 
 func (x *snapshotExtras) add(part wire.SnapshotPart) {
@@ -193,6 +207,8 @@ func (x *snapshotExtras) add(part wire.SnapshotPart) {
 		x.Webhooks, x.Secrets = x.Webhooks+1, x.Secrets || w.Spec.Secret != ""
 	} else if part.Revocation != nil {
 		x.Revocations++
+	} else if part.Consumer != nil {
+		x.Consumers++
 	}
 }
 
@@ -235,7 +251,7 @@ func inspectSnapshot(c *cli.Context, p *printer) error {
 	slices.SortFunc(rows, func(a, b topicOfSnapshot) int { return cmp.Compare(a.Topic, b.Topic) })
 	_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: snapshot verified; taken %s from cluster %s with %d partitions and %d policies\n",
 		head.Taken.Format(time.RFC3339), head.ClusterID, head.Partitions, len(head.Policies))
-	noteSnapshotExtras(c, "it contains", extras.Webhooks, extras.Revocations)
+	noteSnapshotExtras(c, "it contains", extras.Webhooks, extras.Revocations, extras.Consumers)
 	if extras.Secrets {
 		_, _ = fmt.Fprintln(c.App.ErrWriter, "pushctl: it contains unencrypted webhook secrets")
 	}
