@@ -48,6 +48,15 @@ var dashboardRows = []struct {
 		{"Queued events", "short", []line{{`pushd_webhook_queue{SEL}`, "{{instance}}"}}},
 		{"Failing endpoints", "short", []line{{`max(pushd_webhook_endpoint_failing{SEL})`, "failing"}, {`max(pushd_webhook_endpoint_suspended{SEL})`, "suspended"}}},
 	}},
+	{"Consumers and inbound webhooks", []panel{
+		{"Settled events", "ops", []line{
+			{`sum(rate(pushd_consumer_acks_total{SEL}[1m]))`, "acknowledged"}, {`sum(rate(pushd_consumer_failures_total{SEL}[1m]))`, "failed"},
+			{`sum(rate(pushd_consumer_dead_letters_total{SEL}[1m]))`, "dead-lettered"},
+		}},
+		{"Leases", "short", []line{{`pushd_consumer_leases{SEL}`, "{{instance}}"}}},
+		{"Consumers near retention", "short", []line{{`max(pushd_consumer_near_retention{SEL})`, "consumers"}}},
+		{"Inbound webhooks", "ops", []line{{`sum by (source, result) (rate(pushd_source_requests_total{SEL}[1m]))`, "{{source}} {{result}}"}}},
+	}},
 	{"Machines", []panel{
 		{"CPU", "percentunit", []line{{`rate(process_cpu_seconds_total{SEL}[1m])`, "{{instance}}"}}},
 		{"Memory", "bytes", []line{{`process_resident_memory_bytes{SEL}`, "{{instance}}"}}},

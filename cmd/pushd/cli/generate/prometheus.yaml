@@ -143,4 +143,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{value}} webhook events were dead-lettered"
-          description: "'pushctl webhooks' shows which endpoints fail; 'pushctl webhooks replay' redelivers events."
+          description: "'pushctl webhooks' shows which endpoints fail; 'pushctl webhooks redeliver' sends the dead letters again."
+      - alert: PushdConsumerNearRetention
+        expr: max by (job) (pushd_consumer_near_retention) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A consumer's backlog is approaching its topic's retention"
+          description: "'pushctl consumers' shows which. Fix or add workers, or raise the retention with 'pushctl policies set'."
+      - alert: PushdConsumerDeadLetters
+        expr: sum by (job) (increase(pushd_consumer_dead_letters_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{value}} events of consumers were dead-lettered"
+          description: "'pushctl consumers dead-letters' shows why; 'pushctl consumers redeliver' gives them to the workers again."
+      - alert: PushdSourceRejectsWebhooks
+        expr: sum by (job, source, result) (increase(pushd_source_requests_total{result=~"bad_signature|too_large|failed"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Inbound webhooks of {{label "source"}} are rejected: {{label "result"}}"
+          description: "'pushctl rejections' shows the cause. Fix it, then redeliver at the provider; some never retry."
