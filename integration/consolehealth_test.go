@@ -25,13 +25,14 @@ func (u *consoleUser) diagnoses() {
 	u.t.Helper()
 	for findings, want := range map[string]string{
 		`clusterFindings(cluster())`: "",
-		`clusterFindings(cluster({}, { missing_events: 2 }, ["run 'pushctl partitions repair 3'"]))`: "bad: 1 replica has diverged",
-		`clusterFindings(cluster({}, {}, ["another cluster"]))`:                                      "bad: The cluster is degraded",
-		`clusterFindings(cluster({ state: "left" }))`:                                                "bad: 1 partition has no leader,bad: The catalog has no leader,bad: Node a is down",
-		`clusterFindings(cluster({ disk_full: true }, { lag_ms: 6000 }))`:                            "bad: The disk of a is full,warn: 1 partition has a lagging replica",
-		`webhookFindings([webhook(), webhook({ state: "disabled" })], 1000)`:                         "bad: Webhook disabled: U,warn: Webhook had recent failures: U",
-		`webhookFindings([webhook(), webhook({ state: "paused" })], 600000)`:                         "",
-		`webhookFindings(Array(7).fill(webhook({ state: "verifying" })), 0).slice(4)`:                "warn: Webhook not verified: U,warn: 2 more webhooks need attention",
+		`clusterFindings(cluster({}, { missing_events: 2 }, ["run 'pushctl partitions repair 3'"]))`:                                    "bad: 1 replica has diverged",
+		`clusterFindings(cluster({}, {}, ["another cluster"]))`:                                                                         "bad: The cluster is degraded",
+		`clusterFindings(cluster({ state: "left" }))`:                                                                                   "bad: 1 partition has no leader,bad: The catalog has no leader,bad: Node a is down",
+		`clusterFindings(cluster({ disk_full: true }, { lag_ms: 6000 }))`:                                                               "bad: The disk of a is full,warn: 1 partition has a lagging replica",
+		`webhookFindings([webhook(), webhook({ state: "disabled" })], 1000)`:                                                            "bad: Webhook disabled: U,warn: Webhook had recent failures: U",
+		`webhookFindings([webhook(), webhook({ state: "paused" })], 600000)`:                                                            "",
+		`webhookFindings(Array(7).fill(webhook({ state: "verifying" })), 0).slice(4)`:                                                   "warn: Webhook not verified: U,warn: 2 more webhooks need attention",
+		`consumerFindings(["", ...Array(6).fill("R")].map((state_reason) => webhook({ name: "c", state_reason, leased: 0 }))).slice(4)`: "warn: Consumer is behind: c,warn: 1 more consumer is behind",
 		`election("--")`:      "off: Leader election in progress",
 		`election("---L--")`:  "off: Leader election in progress",
 		`election("----")`:    "bad: 1 partition has no leader,bad: The catalog has no leader",
@@ -42,7 +43,7 @@ func (u *consoleUser) diagnoses() {
 		`memory("1.1e+09")`:   "warn: Memory pressure on this node",
 		`memory("1.2e+09")`:   "",
 	} {
-		got := u.run(`import("./health.js").then(({ clusterFindings, webhookFindings, memoryReport, budgetReport, trackElections }) => {` + findingFixtures +
+		got := u.run(`import("./health.js").then(({ clusterFindings, consumerFindings, webhookFindings, memoryReport, budgetReport, trackElections }) => {` + findingFixtures +
 			`return [...` + findings + `].map((f) => f.level + ": " + f.title).join(); })`)
 		if got != want {
 			u.t.Errorf("%s: got %q, want %q", findings, got, want)

@@ -23,7 +23,7 @@ func TestTheConsoleDoesWhatItsButtonsSay(t *testing.T) {
 		p.serve()
 	}
 	nodes[0].waitReplicas(3)
-	admin := mustRun(t, "token", "--key-file", secrets, "--sub", "ann", "--cap", "**=sub,pub,hist,pres", "--cap", "$cluster=admin", "--cap", "$topics=admin", "--cap", "$webhooks=admin", "--cap", "$policies=admin", "--cap", "$revocations=admin")
+	admin := mustRun(t, "token", "--key-file", secrets, "--sub", "ann", "--cap", "**=sub,pub,hist,pres", "--cap", "$cluster=admin", "--cap", "$topics=admin", "--cap", "$webhooks=admin", "--cap", "$consumers=admin", "--cap", "$policies=admin", "--cap", "$revocations=admin")
 	reader := mustRun(t, "token", "--key-file", secrets, "--sub", "bob", "--cap", "hello=sub")
 
 	guarded := openConsole(t, b, nodes[1], nodes[0])
@@ -55,6 +55,7 @@ func (u *consoleUser) usesAll(victim *process, admin, reader string) []string {
 	u.usesPolicies()
 	u.usesWebhooks()
 	u.expandsAnErrorPage()
+	u.usesConsumers()
 	u.usesConnections()
 	u.usesRejections()
 	u.usesPusherApps()
@@ -70,7 +71,7 @@ func (u *consoleUser) usesAll(victim *process, admin, reader string) []string {
 
 func (u *consoleUser) usesHeader(admin string) {
 	u.t.Helper()
-	for _, page := range []string{"Topics", "Policies", "Webhooks", "Connections", "Rejections", "Presence", "Pusher apps", "Cluster", "Tokens", "Revocations", "Overview"} {
+	for _, page := range []string{"Topics", "Policies", "Webhooks", "Consumers", "Connections", "Rejections", "Presence", "Pusher apps", "Cluster", "Tokens", "Revocations", "Overview"} {
 		u.presses(page)
 		u.shows("h1", page)
 	}
@@ -288,6 +289,7 @@ func (u *consoleUser) usesAttempts(r *receiver) {
 	u.sees("Latest attempts", "418 "+orders+" #1 1")
 	u.presses("Failed only")
 	u.presses("Resend", "The endpoint returned 200")
+	u.redelivers()
 	u.cancels("Replay…")
 	u.presses("Replay…")
 	u.fills("Since", "earliest")

@@ -6,6 +6,7 @@ const PAGES = [
   ["topics", "Topics", "./topics.js"],
   ["policies", "Policies", "./policies.js"],
   ["webhooks", "Webhooks", "./webhooks.js"],
+  ["consumers", "Consumers", "./consumers.js"],
   ["connections", "Connections", "./connections.js"],
   ["rejections", "Rejections", "./rejections.js"],
   ["presence", "Presence", "./presence.js"],

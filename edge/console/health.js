@@ -9,6 +9,7 @@ import { bytes, count } from "./page.js";
  * @typedef {{nodes: Member[], partitions: Partition[], meta: {leader: string, replicas?: Replica[]}, problems?: string[]}} Cluster
  * @typedef {{node: string, samples?: {client_memory_bytes: number, client_memory_limit_bytes: number}[]}} NodeStats
  * @typedef {{id: string, url: string, state: string, state_reason: string, last_error: string, lag: {events: number}, stats: {dead: number}}} Webhook
+ * @typedef {{name: string, state: string, state_reason: string, lag: {events: number}, leased: number}} Consumer
  */
 
 const BEHIND_MS = 5000;
@@ -112,7 +113,7 @@ export function webhookFinding(w, now) {
     impact: `${count(w.lag.events, "event")} waiting, ${count(w.stats.dead, "event")} dead-lettered since node start. Waiting events are dead-lettered when their retries or retention run out.`,
   });
   if (w.state === "disabled") return finding("bad", "disabled", "Fix the endpoint and resume the webhook, or delete it.");
-  if (isFailing(w)) return finding("bad", "failing", "Fix the cause shown above. Retries continue automatically; use Replay for dead-lettered events.");
+  if (isFailing(w)) return finding("bad", "failing", "Fix the cause shown above. Retries continue automatically; use Redeliver for dead letters.");
   if (w.state === "verifying" && w.last_error) return finding("warn", "not verified", `Have the endpoint echo the challenge, or skip verification with \`pushctl webhooks update ${w.id} --no-verify\`.`);
   if (w.state === "paused") return w.lag.events ? finding("warn", "paused with a backlog", "Resume the webhook, or delete it.") : undefined;
   const recent = now - Date.parse(w.last_error.split(" ")[0]) < RECENT_MS;
@@ -126,6 +127,19 @@ export const bySeverity = (a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.l
 export function webhookFindings(webhooks, now) {
   const findings = webhooks.flatMap((w) => webhookFinding(w, now) ?? []).sort(bySeverity), rest = findings.splice(MAX_WEBHOOK_FINDINGS);
   if (rest.length) findings.push({ level: rest[0].level, title: `${count(rest.length, "more webhook needs", "more webhooks need")} attention`, href: "#/webhooks?show=unhealthy" });
+  return findings;
+}
+
+/** A consumer has a state reason only while events wait at a limit or approach retention. @param {Consumer[]} consumers @returns {Finding[]} */
+export function consumerFindings(consumers) {
+  const behind = consumers.filter((c) => c.state_reason), rest = behind.splice(MAX_WEBHOOK_FINDINGS);
+  /** @type {Finding[]} */
+  const findings = behind.map((c) => ({
+    level: "warn", title: `Consumer is behind: ${c.name}`, href: "#/consumers/" + encodeURIComponent(c.name), detail: `Reason: ${c.state_reason}.`,
+    impact: `${count(c.lag.events, "event")} waiting, ${count(c.leased, "event")} leased. Waiting events are dead-lettered before retention removes them.`,
+    remedy: "Fix or add workers, or raise the topics' retention on the Policies page.",
+  }));
+  if (rest.length) findings.push({ level: "warn", title: `${count(rest.length, "more consumer is", "more consumers are")} behind`, href: "#/consumers" });
   return findings;
 }
 

@@ -1,5 +1,5 @@
 // Overview: whether the cluster is well, what it does, and where its partitions are.
-import { STATUS_MS, budgetReport, bySeverity, clusterFindings, isBehind, memoryReport, trackElections, webhookFindings } from "./health.js";
+import { STATUS_MS, budgetReport, bySeverity, clusterFindings, consumerFindings, isBehind, memoryReport, trackElections, webhookFindings } from "./health.js";
 import { api, badge, client, count, h, number, put, repeat, withToken } from "./page.js";
 import { plot } from "./plot.js";
 import { scan } from "./scan.js";
@@ -11,6 +11,10 @@ const CHECKS = {
   async Webhooks(signal) {
     const { items, next } = await scan("webhooks", new URLSearchParams(), Boolean, Infinity, signal);
     return { findings: webhookFindings(items, Date.now()), note: next && `Only the first ${number(items.length)} webhooks were checked.` };
+  },
+  async Consumers(signal) {
+    const { items, next } = await scan("consumers", new URLSearchParams(), Boolean, Infinity, signal);
+    return { findings: consumerFindings(items), note: next && `Only the first ${number(items.length)} consumers were checked.` };
   },
   async "Client memory"(signal) {
     return budgetReport(await api("/v1/stats?since=1m", { signal }));

@@ -6,6 +6,7 @@ const LISTS = {
   topics: { key: "topic", pageSize: 1000 },
   connections: { key: "id", pageSize: 1000 },
   webhooks: { key: "id", pageSize: 100 }, // the node queries its peers for each one
+  consumers: { key: "name", pageSize: 100 },
 };
 
 /**

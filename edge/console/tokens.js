@@ -2,8 +2,8 @@
 import { Client } from "../pushd.js";
 import { SERVER, badge, button, client, facts, failure, field, h, put, table, useToken, when } from "./page.js";
 
-const RIGHTS = { sub: "subscribe", hist: "read history", pub: "publish", pres: "read presence", end: "end topics", own: "manage own webhooks", admin: "manage", "*": "all" };
-const AREAS = { $cluster: "the cluster, connections and statistics", $topics: "topics", $webhooks: "webhooks", $policies: "policies", $revocations: "revocations", $metrics: "metrics", $keys: "keys" };
+const RIGHTS = { sub: "subscribe", hist: "read history", pub: "publish", pres: "read presence", end: "end topics", own: "manage own webhooks", pull: "pull events", admin: "manage", "*": "all" };
+const AREAS = { $cluster: "the cluster, connections and statistics", $topics: "topics", $webhooks: "webhooks", $consumers: "consumers", $policies: "policies", $revocations: "revocations", $metrics: "metrics", $keys: "keys" };
 const NO_SUCH_OFFSET = Number.MAX_SAFE_INTEGER; // no topic has so many events, so nothing is stored
 
 export function show(main) {
@@ -30,7 +30,7 @@ async function examine(form, result) {
 /** One request per permission. None changes anything: writes are invalid, and list the error codes that follow a passed permission check. */
 function trials(other, topic) {
   const path = `/v1/topics/${encodeURIComponent(topic)}`;
-  const areas = { $cluster: "/v1/cluster", $topics: "/v1/topics?limit=1", $policies: "/v1/policies", $revocations: "/v1/revocations?limit=1" };
+  const areas = { $cluster: "/v1/cluster", $topics: "/v1/topics?limit=1", $consumers: "/v1/consumers?limit=1", $policies: "/v1/policies", $revocations: "/v1/revocations?limit=1" };
   return [
     [`subscribe to ${topic}`, () => other.request(`${path}/events?after=latest`)],
     [`read history of ${topic}`, () => other.request(`${path}/events?after=earliest&limit=1`)],

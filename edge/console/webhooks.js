@@ -1,12 +1,12 @@
 // Webhooks: the list, and one webhook with its attempts.
-import { api, ask, badge, button, count, duration, facts, field, h, notify, number, pager, put, repeat, table, topicLink, when } from "./page.js";
+import { api, ask, badge, button, duration, facts, field, h, notify, number, pager, put, repeat, table, topicLink, when } from "./page.js";
+import { deleteButton, repeatButtons, waiting } from "./delivery.js";
 import { isFailing, webhookFinding } from "./health.js";
 import { rowLimit, scan } from "./scan.js";
 
 const LEVELS = { active: "good", verifying: "warn", paused: "off", disabled: "bad" };
 const FORMATS = [["standard", "Standard Webhooks"], ["cloudevents", "CloudEvents"], ["envelope", "pushd envelope"], ["pusher", "Pusher"]];
 const SHORT_RESPONSE = 40; // characters
-const STARTS = [["earliest", "the oldest retained event"], ["@1h", "1 hour ago"], ["@24h", "24 hours ago"], ["@168h", "7 days ago"]];
 
 export function show(main, { item, query, signal }) {
   return item ? showWebhook(main, item, signal) : listWebhooks(main, query, signal);
@@ -33,7 +33,6 @@ function listWebhooks(main, query, signal) {
 
 const state = (w) => (isFailing(w) ? badge("failing", "bad") : badge(w.state, LEVELS[w.state]));
 const lastError = (w) => w.last_error.replace(/^(\S+Z) (.*)$/s, (_, time, text) => `${when(time)} ${text}`);
-const waiting = ({ lag }) => (lag.events ? `${count(lag.events, "event")}, oldest ${duration(lag.oldest_ms)}` : "none");
 
 /** Asks for what a webhook is to do, and sends that to the API; w is the webhook as it is. */
 function specify(title, action, path, method, w = {}) {
@@ -103,17 +102,12 @@ function describe(w, path, load) {
       button("Edit…", async () => {
         if (await specify("Edit webhook", "Save", path, "PATCH", w)) await load();
       }),
-      button("Replay…", async () => {
-        const begun = await ask({ title: "Replay events?", action: "Replay", run: (v) => post("replay", v), text: "The webhook redelivers all retained events from this point. They keep their IDs, so the receiver can deduplicate them.", fields: [{ name: "after", label: "Since", options: STARTS, value: "@1h" }] });
-        if (begun) notify("Replay started.");
-      }),
+      repeatButtons(post),
       w.format !== "pusher" && button("Rotate secret…", async () => {
         const changed = await ask({ title: "Rotate secret?", action: "Rotate", run: () => post("rotate-secret"), text: "Requests are signed with both secrets for 24 hours. Update your endpoint within that time." });
         if (changed) await showSecret(changed.secret);
       }),
-      button("Delete…", async () => {
-        if (await ask({ title: "Delete this webhook?", danger: true, action: "Delete webhook", run: () => api(path, { method: "DELETE" }), text: `Delivery to ${w.url} stops. ${w.lag.events ? `${count(w.lag.events, "pending event")} will not be delivered.` : ""}` })) location.hash = "#/webhooks";
-      }, { danger: true })),
+      deleteButton("webhook", path, w.lag, `Delivery to ${w.url} stops.`)),
   ];
 }
 
