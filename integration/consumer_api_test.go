@@ -32,6 +32,7 @@ func TestConsumersOverHTTP(t *testing.T) {
 	t.Run("are managed", s.testManagement)
 	t.Run("lease events", s.testLeases)
 	t.Run("keep the order", s.testOrder)
+	t.Run("lose nothing to retention", s.testRetention)
 	t.Run("redeliver dead letters", s.testRedelivery)
 	t.Run("share redelivery with webhooks", s.testWebhookRedelivery)
 	t.Run("need permissions", s.testWorkerPermissions)
@@ -148,6 +149,25 @@ func (s *workerSite) testOrder(t *testing.T) {
 	s.pull(t, "order", "")
 	s.settle(t, 200, "order/ack", "", first.Receipt)
 	s.pull(t, "order", "a2#1")
+}
+
+func (s *workerSite) testRetention(t *testing.T) {
+	const path = "/v1/consumers/few"
+	s.want(t, 200, s.admin, `PUT /v1/policies/few.a {"max_events":4}`)
+	s.create(t, "few", `,"ordering":"ordered"`)
+	s.send(t, "few.a", "1", "2", "3")
+	s.await(t, s.admin, path, `"state_reason":"retention will soon remove events`)
+	s.send(t, "few.a", "4", "5")
+	s.await(t, s.admin, path+"/dead-letters", `"data":"1"`)
+	s.want(t, 204, s.admin, "DELETE /v1/topics/few.a")
+	s.want(t, 202, s.admin, "POST "+path+"/dead-letters/redeliver")
+	var pulled string
+	s.nodes[0].wait("the expired event, and a gap for the deleted ones", func() error {
+		if pulled += s.want(t, 200, s.worker, "POST "+path+`/pull {"wait":"1s"}`); !strings.Contains(pulled, `"data":"1"`) || !strings.Contains(pulled, `"reason":"deleted"`) {
+			return fmt.Errorf("got %s", pulled)
+		}
+		return nil
+	})
 }
 
 func (s *workerSite) testRedelivery(t *testing.T) {
