@@ -242,7 +242,7 @@ func (s *workerSite) testConsumerBackup(t *testing.T) {
 	s.settle(t, 200, "saved/nack", `,"dead":true`, s.pull(t, "saved", "failed#1").Receipt)
 	s.pull(t, "saved", "pending#1")
 	file := filepath.Join(t.TempDir(), "all.snapshot")
-	wantOccurrences(t, s.snapshot(t, "save", file), "pushdsnp\x03", 1)
+	wantOccurrences(t, s.snapshot(t, "save", file), "pushdsnp\x04", 1)
 
 	restored := &workerSite{newCustomerSite(t, s.key, 1, "--partitions", "2"), s.worker}
 	restored.snapshot(t, "restore", file)

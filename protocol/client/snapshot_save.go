@@ -55,7 +55,7 @@ type BackupResult struct {
 }
 
 // Backup is [Admin.SaveSnapshot] with options. If w is a regular file and the snapshot needs nothing of format 2, it is
-// written in format 1, which every release reads. Only a snapshot with consumers has format 3.
+// written in format 1, which every release reads. Only a snapshot with consumers has format 4.
 func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (BackupResult, error) {
 	b := backup{admin: a, options: o, out: bufio.NewWriter(w)}
 	markPlain := plainMarker(w)

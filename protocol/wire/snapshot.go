@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math/bits"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
@@ -19,13 +20,13 @@ import (
 //	frame: length u32 | CRC-32C u32 | kind byte and body, both under the checksum
 //	kind 1: head, JSON   2: event, as AppendEvent   3: end, JSON
 //	version 2 adds extended events, 4: revocation, JSON (before the events) and 5: webhook, JSON (after them)
-//	version 3 adds 6: consumer, JSON (after the events)
+//	version 4 adds 6: consumer, JSON (after the events)
 //
 // The first frame is the head and the last one the end, so that a truncated file is
 // noticed. The events of a topic are in their order.
 const (
 	snapshotMagic   = "pushdsnp"
-	snapshotVersion = 3 // the newest
+	snapshotVersion = 4 // the newest; a power of two, so that no flipped bit turns one version into another
 
 	snapshotHead       byte = 1
 	snapshotEvent      byte = 2
@@ -77,9 +78,9 @@ func AppendSnapshotPreamble(dst []byte, extended bool) []byte {
 	return binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), version)
 }
 
-// AppendSnapshotPreambleWithConsumers is [AppendSnapshotPreamble] for a file that may also have consumers (format 3).
+// AppendSnapshotPreambleWithConsumers is [AppendSnapshotPreamble] for a file that may also have consumers (format 4).
 func AppendSnapshotPreambleWithConsumers(dst []byte) []byte {
-	return binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), 3)
+	return binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), snapshotVersion)
 }
 
 // AppendSnapshotHead appends the beginning of a snapshot file: the preamble of format 1, and the head.
@@ -140,7 +141,7 @@ func SnapshotPreamble(b []byte) (n int, err error) {
 	if len(b) < snapshotPreamble || string(b[:len(snapshotMagic)]) != snapshotMagic {
 		return 0, fmt.Errorf("%w: this is not a snapshot file", ErrSnapshot)
 	}
-	if v := binary.LittleEndian.Uint32(b[len(snapshotMagic):]); v < 1 || v > snapshotVersion {
+	if v := binary.LittleEndian.Uint32(b[len(snapshotMagic):]); bits.OnesCount32(v) != 1 || v > snapshotVersion {
 		return 0, fmt.Errorf("the snapshot has format %d, this pushd reads format %d and older; use the version that wrote it", v, snapshotVersion)
 	}
 	return snapshotPreamble, nil
