@@ -50,7 +50,8 @@ var dashboardRows = []struct {
 	}},
 	{"Consumers and inbound webhooks", []panel{
 		{"Settled events", "ops", []line{
-			{`sum(rate(pushd_consumer_acks_total{SEL}[1m]))`, "acknowledged"}, {`sum(rate(pushd_consumer_failures_total{SEL}[1m]))`, "failed"},
+			{`sum(rate(pushd_consumer_acks_total{SEL}[1m]))`, "acknowledged"},
+			{`sum(rate(pushd_consumer_failures_total{SEL}[1m]))`, "failed"},
 			{`sum(rate(pushd_consumer_dead_letters_total{SEL}[1m]))`, "dead-lettered"},
 		}},
 		{"Leases", "short", []line{{`pushd_consumer_leases{SEL}`, "{{instance}}"}}},
