@@ -47,6 +47,9 @@ type leases struct {
 // pending reports whether a gap or a response is outstanding. s may be nil.
 func (s *leases) pending() bool { return s != nil && (len(s.gaps)+len(s.told) > 0 || s.commit != nil) }
 
+// hasGapsToTell reports whether a take would report gaps. One take at a time does.
+func (s *leases) hasGapsToTell() bool { return len(s.gaps) > 0 && s.told == nil }
+
 // newToken returns a token for the leases of one call. The lowest bit is for tokenReturned.
 func newToken() int64 { return (1 + rand.Int64N(1<<34-1)) << 1 }
 
@@ -71,7 +74,11 @@ func (n *reader) leasable() int {
 	if n.ended || !n.lead.open() {
 		return 0
 	}
-	return max(min(len(n.ready), maxLeases-n.leases.held), min(len(n.leases.gaps), 1))
+	events := max(min(len(n.ready), maxLeases-n.leases.held), 0)
+	if n.leases.hasGapsToTell() {
+		return max(events, 1)
+	}
+	return events
 }
 
 // touch notes that an event has to be in the next state.

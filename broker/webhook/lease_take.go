@@ -47,8 +47,8 @@ func (d *Dispatcher) take(ctx context.Context, c *leaseCall) (r leaseReply, err 
 	e, l, began := readers[0].endpoint, readers[0].lead, time.Now()
 	t := taking{d: d, call: c, to: e.target, readers: readers, lease: cmp.Or(c.Duration, leaseOf(e.hook))}
 	e.pull.lastTake = began
-	for range maxTakeRounds {
-		if len(t.granted) == c.Limit || t.full || !t.round() {
+	for i := range maxTakeRounds {
+		if len(t.granted) == c.Limit || t.full || !t.round(1<<i) {
 			break
 		}
 	}
@@ -56,7 +56,7 @@ func (d *Dispatcher) take(ctx context.Context, c *leaseCall) (r leaseReply, err 
 	var commits []*commit
 	var telling []*reader
 	for _, n := range readers {
-		if len(n.leases.gaps) > 0 && n.leases.told == nil {
+		if n.leases.hasGapsToTell() {
 			n.leases.told, n.leases.gaps = n.leases.gaps, nil
 			r.Gaps, telling = append(r.Gaps, n.leases.told...), append(telling, n)
 		}
@@ -78,19 +78,21 @@ func (d *Dispatcher) take(ctx context.Context, c *leaseCall) (r leaseReply, err 
 		n.leases.told = nil
 		n.markChanged()
 	}
+	d.enqueue(e)
 	if l.changed(0, 0); err != nil {
 		d.undo(readers, c.Token, r.Gaps)
 	}
 	return r, err
 }
 
-// round reads and leases one reader's next events, and returns false if no reader has any. It releases d.mu meanwhile.
-func (t *taking) round() bool {
+// round reads and leases one reader's next events, and returns false if no reader has any. It looks at no fewer than
+// least, since earlier rounds have found unwanted types. It releases d.mu meanwhile.
+func (t *taking) round(least int) bool {
 	d, n := t.d, t.nextReader()
 	if n == nil {
 		return false
 	}
-	count := min(t.call.Limit-len(t.granted), len(n.ready), maxLeases-n.leases.held)
+	count := min(max(t.call.Limit-len(t.granted), least), len(n.ready), maxLeases-n.leases.held)
 	items := slices.Clone(n.ready[:count])
 	n.ready = slices.Delete(n.ready, 0, count)
 	for _, it := range items {
@@ -148,9 +150,9 @@ type fetched struct {
 
 // read reads events until the response is full.
 func (t *taking) read(n *reader, items []*item) (list []fetched, err error) {
-	for _, it := range items {
+	for wanted := t.call.Limit - len(t.granted); wanted > 0 && len(list) < len(items); {
 		var c fetched
-		if c.record, err = t.d.broker.RecordAt(n.lead.partition, it.position); err != nil {
+		if c.record, err = t.d.broker.RecordAt(n.lead.partition, items[len(list)].position); err != nil {
 			return list, err
 		}
 		if c.record == nil {
@@ -164,6 +166,7 @@ func (t *taking) read(n *reader, items []*item) (list []fetched, err error) {
 				break
 			}
 			t.bytes += size
+			wanted--
 		}
 		list = append(list, c)
 	}

@@ -102,22 +102,22 @@ func (p *pull) run(ctx context.Context, wait time.Duration) error {
 		if p.d.node.Catalog().Webhook(p.hook.ID) == nil {
 			return errNoSuchConsumer(p.hook.Pull.Name)
 		}
-		left := wait - time.Since(began)
-		offers, led := p.await(ctx, left, pause)
+		offers, led := p.await(ctx, wait-time.Since(began), pause)
 		if p.err = nil; len(offers) > 0 && ctx.Err() == nil {
 			p.take(offers)
 		}
-		switch late := time.Since(began) >= max(wait, pullPatience); {
-		case p.count > 0 || len(p.gaps) > 0, left <= 0 && len(offers)+len(p.unseen) == 0, late && left <= 0 && led && p.err == nil:
+		switch over, late := time.Since(began) >= wait, time.Since(began) >= max(wait, pullPatience); {
+		case p.count > 0 || len(p.gaps) > 0, over && len(offers)+len(p.unseen) == 0, late && led && p.err == nil:
 			return nil
 		case protocol.CodeOf(p.err) == protocol.DiskFull:
 			return p.err
-		case late && left <= 0:
+		case late:
 			return errUnavailable(p.err, protocol.NoLeader)
 		case p.err != nil:
 			broker.Pause(ctx, pause)
-		case len(offers) > 0:
-			pause = time.Millisecond / 2
+		case len(offers) > 0: // another pull was faster, or the events had unwanted types
+			pause = time.Millisecond
+			broker.Pause(ctx, pause)
 		}
 	}
 	return nil

@@ -26,7 +26,7 @@ func TestAWaitingPullCostsNothingAndWakesAtOnce(t *testing.T) {
 			if _, err := w.broker.Publish(t.Context(), &protocol.Publish{Event: protocol.Event{Topic: "a", Type: "wanted"}}); err != nil {
 				t.Fatal(err)
 			}
-			if got := <-arrived; got != 1 || calls != 0 || time.Since(began) > time.Millisecond {
+			if got := <-arrived; got != 1 || calls != 0 || time.Since(began) > 0 {
 				t.Fatalf("got %d events after %v and %d idle calls, want 1 at once, and no call", got, time.Since(began), calls)
 			}
 		}
@@ -139,6 +139,22 @@ func TestAPullWithoutALeaderIsAnErrorAndDrainIgnoresLeases(t *testing.T) {
 		w.ack(r...)
 		time.AfterFunc(time.Second, reopen)
 		w.wantPull("a/2#1")
+	})
+}
+
+func TestAPullFindsItsTypeBehindManyOthers(t *testing.T) {
+	testWorkers(t, 1, protocol.ConsumerSpec{Types: []string{"wanted"}}, func(t *testing.T, w *workers) {
+		w.publishMany("a", 5000)
+		for range 2 {
+			if _, err := w.broker.Publish(t.Context(), &protocol.Publish{Event: protocol.Event{Topic: "a", Type: "wanted"}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		began := time.Now()
+		if got := w.pull(1).Events; len(got) != 1 || got[0].Offset != 5001 || time.Since(began) > 100*time.Millisecond {
+			t.Errorf("got %+v after %v, want offset 5001 within 100ms", got, time.Since(began))
+		}
+		w.wantPull("a/5002#1")
 	})
 }
 
