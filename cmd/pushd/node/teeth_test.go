@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -69,7 +70,10 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 	},
 }
 
-const teethSeeds = "40" // within which each bug must be found
+const (
+	teethSeeds = 40 // within which each bug must be found
+	teethStep  = 2  // seeds per run; the search ends with the first run that finds the bug
+)
 
 // TestSimulationsFindPlantedBugs builds the package with one bug at a time. That
 // takes a minute and more, so it is for make teeth; whether each bug still has its
@@ -104,16 +108,25 @@ func TestSimulationsFindPlantedBugs(t *testing.T) {
 			if bug.finds == powerCuts {
 				test, where = powerCuts, root+"/raftstore"
 			}
-			cmd := exec.Command("go", "test", "-count=1", "-timeout", "5m", "-overlay", overlay, "-run", test, where)
-			cmd.Env = append(os.Environ(), "PUSHD_SEED=1", "PUSHD_SEEDS="+teethSeeds, "TMPDIR="+dir)
-			if strings.HasPrefix(bug.name, "split: ") {
-				cmd.Env = append(cmd.Env, "PUSHD_SPLITS=1")
+			program := filepath.Join(dir, "planted.test")
+			if out, err := exec.Command("go", "test", "-c", "-vet=off", "-o", program, "-overlay", overlay, where).CombinedOutput(); err != nil {
+				t.Fatalf("build: %v\n%s", err, out)
 			}
-			out, err := cmd.CombinedOutput()
-			if err == nil || !strings.Contains(string(out), "--- FAIL: "+test) || !strings.Contains(string(out), bug.finds) {
-				t.Errorf("%s did not find it (%v), want %q:\n%s", test, err, bug.finds, out)
+			var all []byte
+			for seed := 1; seed <= teethSeeds; seed += teethStep {
+				cmd := exec.Command(program, "-test.timeout", "5m", "-test.run", test)
+				cmd.Dir, cmd.Env = where, append(os.Environ(), fmt.Sprint("PUSHD_SEED=", seed), fmt.Sprint("PUSHD_SEEDS=", teethStep), "TMPDIR="+dir)
+				if strings.HasPrefix(bug.name, "split: ") {
+					cmd.Env = append(cmd.Env, "PUSHD_SPLITS=1")
+				}
+				out, err := cmd.CombinedOutput()
+				if err != nil && strings.Contains(string(out), "--- FAIL: "+test) && strings.Contains(string(out), bug.finds) {
+					t.Logf("within %d seeds: %s", seed+teethStep-1, firstWrong(string(out)))
+					return
+				}
+				all = append(all, out...)
 			}
-			t.Log(firstWrong(string(out)))
+			t.Errorf("%s did not find it, want %q:\n%s", test, bug.finds, all)
 		})
 	}
 }
