@@ -75,8 +75,8 @@ func (a *Acks) Deleted(topic string, now time.Time) {
 	a.of(topic).deleted = now
 }
 
-// ackedBefore returns the last offset that was acknowledged before a time.
-func (a *Acks) ackedBefore(topic string, at time.Time) uint64 {
+// AckedBefore returns the last offset that was acknowledged before a time.
+func (a *Acks) AckedBefore(topic string, at time.Time) uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	n, _ := slices.BinarySearchFunc(a.of(topic).acked, at, time.Time.Compare)
@@ -107,7 +107,7 @@ func (a *Acks) names() []string {
 // CheckOnlyNew checks a page of a subscriber without the hist permission.
 func (a *Acks) CheckOnlyNew(subscribed time.Time, p Page) error {
 	for _, it := range p.Items {
-		if old := a.ackedBefore(it.Topic, subscribed); !it.Gap && it.To <= old {
+		if old := a.AckedBefore(it.Topic, subscribed); !it.Gap && it.To <= old {
 			return fmt.Errorf("%s gave offset %d of %s to a subscriber without hist, which subscribed after offset %d was acknowledged", p.Node, it.To, it.Topic, old)
 		}
 	}
@@ -121,7 +121,7 @@ func (a *Acks) CheckLast(topics []string, p Page) error {
 		last[it.Topic] = it.To
 	}
 	for _, topic := range topics {
-		if want := a.ackedBefore(topic, p.Began); p.UpToDate && last[topic] < want {
+		if want := a.AckedBefore(topic, p.Began); p.UpToDate && last[topic] < want {
 			return fmt.Errorf("%s said up_to_date at offset %d of %s, but offset %d was acknowledged before the request", p.Node, last[topic], topic, want)
 		}
 	}
@@ -154,7 +154,7 @@ func (a *Acks) CheckDeleted(p Page) error {
 // their events.
 func (a *Acks) CheckBackup(node string, began time.Time, kept []string, saved map[string][]uint64) error {
 	for _, topic := range kept {
-		have, want := slices.Sorted(slices.Values(saved[topic])), a.ackedBefore(topic, began)
+		have, want := slices.Sorted(slices.Values(saved[topic])), a.AckedBefore(topic, began)
 		for i := range want {
 			if i >= uint64(len(have)) || have[i] != i+1 {
 				return fmt.Errorf("a backup through %s succeeded without offset %d of %s; %d were acknowledged before it began", node, i+1, topic, want)

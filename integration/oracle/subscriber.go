@@ -146,7 +146,7 @@ func (s *Subscriber) Missing(before time.Time) error {
 	}
 	for _, topic := range s.Acks.names() {
 		if sel := s.selectorOf(topic); sel != nil {
-			want := s.Acks.ackedBefore(topic, before)
+			want := s.Acks.AckedBefore(topic, before)
 			if at, known := s.position(sel, topic); known && at < want {
 				return fmt.Errorf("offsets %d to %d of %s were neither delivered nor inside a gap", at+1, want, topic)
 			}
