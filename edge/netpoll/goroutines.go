@@ -1,6 +1,7 @@
 package netpoll
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net"
@@ -82,8 +83,8 @@ func (p *goroutinePoller) collect(events []Event) []Event {
 			c.queued = false
 			continue
 		}
-		e := Event{Key: c.key, Readable: c.read && (len(c.in) > 0 || c.readErr != nil), Writable: c.write && !c.writing}
-		e.HungUp = c.writeErr != nil
+		e := Event{Key: c.key, Writable: c.write && !c.writing, HungUp: c.writeErr != nil}
+		e.Readable = c.read && (len(c.in) > 0 || c.readErr != nil || e.HungUp)
 		if c.queued = e.Readable || e.Writable || e.HungUp; c.queued {
 			events, kept = append(events, e), append(kept, c)
 		}
@@ -165,7 +166,7 @@ func (p *goroutinePoller) Read(fd int32, b []byte) (int, error) {
 	if len(c.in) == 0 {
 		switch c.readErr {
 		case nil:
-			return 0, ErrWouldBlock
+			return 0, cmp.Or(c.writeErr, ErrWouldBlock)
 		case io.EOF:
 			return 0, nil
 		}
