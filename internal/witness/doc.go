@@ -7,6 +7,7 @@
 //	an auditor      asks for the last events and the deleted topics
 //	a listener      has only the sub permission
 //	subscribers     start anywhere, add selectors, and resume from any event's cursor
+//	workers         of parallel and ordered consumers: they ack, nack, extend, stall and die
 //
 // The suite adds backups, and visits to nodes that have just been started.
 //

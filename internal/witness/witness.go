@@ -50,11 +50,11 @@ type Options struct {
 }
 
 // Counts say how much was checked.
-type Counts struct{ pages, gaps, unknownGaps, deletions, backups atomic.Int64 }
+type Counts struct{ pages, gaps, unknownGaps, deletions, backups, leases, deadLetters atomic.Int64 }
 
 func (c *Counts) String() string {
-	return fmt.Sprintf("%d pages, %d gaps (%d of unknown extent), %d deletions and %d backups were checked",
-		c.pages.Load(), c.gaps.Load(), c.unknownGaps.Load(), c.deletions.Load(), c.backups.Load())
+	return fmt.Sprintf("%d pages, %d gaps (%d of unknown extent), %d deletions, %d backups, %d leases and %d dead letters were checked",
+		c.pages.Load(), c.gaps.Load(), c.unknownGaps.Load(), c.deletions.Load(), c.backups.Load(), c.leases.Load(), c.deadLetters.Load())
 }
 
 // Witness is the running clients.
@@ -64,6 +64,7 @@ type Witness struct {
 	acks        oracle.Acks
 	liveness    oracle.Liveness
 	subscribers []*subscriber
+	consumers   []*consumer
 
 	running context.Context
 	stop    context.CancelFunc
@@ -79,6 +80,7 @@ func Start(o Options) *Witness {
 	if o.Snapshot != nil {
 		w.createAndDelete(w.chance(0), "witness.gone.first", o.Snapshot)
 	}
+	w.startConsumers()
 	clients := []func(*rand.Rand){w.publish, w.operate, w.audit, w.listen}
 	for _, s := range []*subscriber{{pages: 20, pauses: 1}, {pages: 10, pauses: 2}, {pauses: 4}} {
 		s.witness = w
@@ -97,14 +99,19 @@ func (w *Witness) Stop() {
 	w.http.CloseIdleConnections()
 }
 
-// Finish stops the clients. The cluster is healthy again, so each subscriber must then be able to catch up.
+// Finish stops the clients. The cluster is healthy again, so each subscriber and consumer must then be able to
+// catch up.
 func (w *Witness) Finish() {
 	w.Stop()
 	w.running, w.stop = context.WithTimeout(context.Background(), w.options.Patience)
 	defer w.Stop()
+	for i, c := range w.consumers {
+		w.clients.Go(func() { c.drain(w.chance(i)) })
+	}
 	for i, s := range w.subscribers {
 		s.catchUp(w.chance(i))
 	}
+	w.clients.Wait()
 }
 
 func (w *Witness) chance(stream int) *rand.Rand {
@@ -113,10 +120,14 @@ func (w *Witness) chance(stream int) *rand.Rand {
 
 // pause waits for about n times Options.Pause, and returns false once the clients are to stop.
 func (w *Witness) pause(chance *rand.Rand, n float64) bool {
+	return w.sleep(time.Duration(2 * n * chance.Float64() * float64(w.options.Pause)))
+}
+
+func (w *Witness) sleep(d time.Duration) bool {
 	select {
 	case <-w.running.Done():
 		return false
-	case <-time.After(time.Duration(2 * n * chance.Float64() * float64(w.options.Pause))):
+	case <-time.After(d):
 		return true
 	}
 }

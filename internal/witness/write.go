@@ -33,9 +33,12 @@ func (w *Witness) publish(chance *rand.Rand) {
 		for range chance.IntN(4) * chance.IntN(6) {
 			topics = append(topics, lossyTopics[chance.IntN(len(lossyTopics))])
 		}
-		if !w.insist(chance, http.MethodPost, "/v1/events", w.batch(topics...)) {
-			return
-		}
+		w.publishTo(chance, topics...)
+	}
+}
+
+func (w *Witness) publishTo(chance *rand.Rand, topics ...string) {
+	if w.insist(chance, http.MethodPost, "/v1/events", w.batch(topics...)) {
 		for _, topic := range topics {
 			w.acks.Acknowledged(topic, time.Now())
 		}
@@ -71,7 +74,7 @@ func (w *Witness) operate(chance *rand.Rand) {
 func (w *Witness) Undo() {
 	w.running, w.stop = context.WithTimeout(context.Background(), w.options.Patience)
 	defer w.Stop()
-	paths := []string{"/v1/policies/" + keptPattern, "/v1/policies/" + lossyPattern}
+	paths := []string{"/v1/policies/" + keptPattern, "/v1/policies/" + lossyPattern, "/v1/policies/" + jobsPattern}
 	for n := range w.acks.SentBy(revocations, time.Now()) {
 		paths = append(paths, fmt.Sprintf("/v1/revocations?sub="+revokedUser, n+1), fmt.Sprintf("/v1/policies/"+policyNumber, n+1))
 	}
