@@ -1,0 +1,58 @@
+package integration
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/pushd/pushd/cmd/pushd/node"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/client"
+)
+
+// TestConsumersWaitForTheLastNodeOfAnAgedCluster upgrades the data of the last release without consumers. One node stays
+// behind: the release's own program in a long run, and otherwise this one with the release's peer protocol.
+func TestConsumersWaitForTheLastNodeOfAnAgedCluster(t *testing.T) {
+	t.Parallel()
+	const release, path, topic = "94d3906", "/v1/consumers/aged", "aged.hook.ordered"
+	const spec = `{"topics":["` + topic + `"],"after":"earliest","ordering":"ordered"}`
+	nodes := newNodes(t, 3, openFlags...)
+	history, old := unpackRelease(t, release, nodes), nodes[2]
+	args := old.args
+	if longChaos() {
+		old.program = buildCommit(t, release)
+	} else {
+		old.args = nil
+		old.config = &node.Config{Protocols: [2]uint8{1, 6}, Join: []string{nodes[0].gossip}, WebhookAllowPrivate: true, WebhookAllowHTTP: true}
+	}
+	serveAll(nodes)
+	for _, p := range nodes[:2] {
+		if status, body := p.ask(http.MethodPut, path, spec); status != http.StatusConflict || !strings.Contains(body, "upgrade_pending") {
+			t.Errorf("%s: got %d %s for a new consumer, want 409 upgrade_pending", p.name, status, body)
+		}
+		wantResponse(p, http.MethodPost, path+"/pull", http.StatusConflict, "upgrade_pending")
+	}
+	old.stop()
+	old.program, old.args, old.config = binary, args, nil
+	serveAll(nodes[2:])
+	for _, p := range nodes {
+		p.wait("a consumer", func() error {
+			if status, body := p.ask(http.MethodPut, path, spec); status >= 300 {
+				return fmt.Errorf("got %d %s", status, body)
+			}
+			return nil
+		})
+	}
+	for offset := uint64(1); offset <= backlogEvents; offset++ {
+		worker := newTestClient(t, nodes, int(offset))
+		pulled, err := worker.Pull(t.Context(), "aged", client.PullOptions{Limit: protocol.MaxPullEvents, Wait: readyWithin / 4})
+		if err != nil || len(pulled.Events) != 1 || pulled.Events[0].Offset != offset {
+			t.Fatalf("got %+v and %v, want offset %d alone", pulled, err, offset)
+		}
+		if results, err := worker.Ack(t.Context(), "aged", []string{pulled.Events[0].Receipt}); err != nil || results[0] != nil {
+			t.Fatalf("ack of offset %d: got %v and %v", offset, results, err)
+		}
+	}
+	history.wantWhole(nodes, newReceiver(t, nil)) // the webhook of the same topic continues where it was
+}
