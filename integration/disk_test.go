@@ -106,6 +106,11 @@ func TestAFullDiskRefusesEventsServesReadersAndRecovers(t *testing.T) {
 	nodes[0].waitWhole(3)
 }
 
+// injectIntoSyncs returns strace's arguments for a fault in fdatasync. They also refuse io_uring, so that the log calls fdatasync.
+func injectIntoSyncs(p *process, fault string) []string {
+	return []string{"-f", "-qq", "-e", "trace=fdatasync,io_uring_enter", "-e", "inject=io_uring_enter:error=EPERM", "-e", "inject=fdatasync:" + fault, "-p", fmt.Sprint(p.cmd.Process.Pid)}
+}
+
 // TestANodeWhoseSyncFailsStopsAtOnce injects EIO into every later fdatasync of a leader.
 func TestANodeWhoseSyncFailsStopsAtOnce(t *testing.T) {
 	t.Parallel()
@@ -114,7 +119,7 @@ func TestANodeWhoseSyncFailsStopsAtOnce(t *testing.T) {
 	nodes[0].store("eio", "before")
 	victim := leaderOf(t, nodes, "eio")
 	other := another(nodes, victim)
-	inject := exec.Command(strace, "-f", "-qq", "-o", os.DevNull, "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO", "-p", fmt.Sprint(victim.cmd.Process.Pid))
+	inject := exec.Command(strace, injectIntoSyncs(victim, "error=EIO")...)
 	if err := inject.Start(); err != nil {
 		tool.Missing(t, fmt.Sprintf("strace can not be started: %v", err))
 	}
@@ -149,7 +154,7 @@ func TestANodeWhoseSyncFailsStopsAtOnce(t *testing.T) {
 func TestAnInterruptedSyncIsRetried(t *testing.T) {
 	t.Parallel()
 	p, trace := startNode(t, "n1"), &tailBuffer{}
-	inject := exec.Command(tool.Find(t, "strace"), "-f", "-qq", "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EINTR:when=1+2", "-p", fmt.Sprint(p.cmd.Process.Pid))
+	inject := exec.Command(tool.Find(t, "strace"), injectIntoSyncs(p, "error=EINTR:when=1+2")...)
 	inject.Stderr = trace
 	if err := inject.Start(); err != nil {
 		t.Fatal(err)
@@ -157,7 +162,7 @@ func TestAnInterruptedSyncIsRetried(t *testing.T) {
 	defer func() { _ = inject.Process.Kill(); _ = inject.Wait() }()
 	p.wait("publishes across five interruptions", func() error {
 		p.store("eintr", "x")
-		if strings.Count(trace.String(), "INJECTED") < 5 {
+		if strings.Count(trace.String(), "EINTR (Interrupted system call) (INJECTED)") < 5 {
 			return fmt.Errorf("got the trace %q", trace)
 		}
 		return nil

@@ -49,6 +49,7 @@ type Log struct {
 	closing chan struct{}
 	done    chan struct{} // the writer has returned
 	pool    *segmentPool
+	direct  directWriter
 	pressed func()   // called by the writer when there are too many segments
 	offset  int64    // owned by the writer: end of the last frame in the last segment
 	idle    bool     // owned by the writer: the last frame was a marker
@@ -198,6 +199,7 @@ func (w *Log) Healthy() error {
 // run is the writer goroutine.
 func (w *Log) run() {
 	defer close(w.done)
+	defer w.direct.close()
 	marker := time.NewTimer(markerIdle)
 	defer marker.Stop()
 	for {
@@ -277,11 +279,8 @@ func (w *Log) write(f *frame) error {
 	began := time.Now()
 	w.syncStart.Store(began.UnixNano())
 	defer w.syncStart.Store(0)
-	if _, err := s.file.WriteAt(f.buf, w.offset); err != nil {
-		return fmt.Errorf("write %d bytes to %s: %w", len(f.buf), s.path, err)
-	}
-	if err := s.file.Sync(); err != nil {
-		return fmt.Errorf("sync %s: %w", s.path, err)
+	if err := w.commit(s, f.buf); err != nil {
+		return fmt.Errorf("write and sync %d bytes to %s: %w", len(f.buf), s.path, err)
 	}
 	w.onSync(time.Since(began))
 	for i := range f.placed {
@@ -293,6 +292,17 @@ func (w *Log) write(f *frame) error {
 		w.pool.prepare(s.number + 1)
 	}
 	return nil
+}
+
+// commit makes a frame durable at the end of the log.
+func (w *Log) commit(s *segment, frame []byte) error {
+	if done, err := w.direct.write(s, frame, w.offset); done || err != nil {
+		return err
+	}
+	if _, err := s.file.WriteAt(frame, w.offset); err != nil {
+		return err
+	}
+	return s.file.Sync()
 }
 
 func (w *Log) current() *segment {

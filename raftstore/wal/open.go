@@ -169,6 +169,9 @@ func (w *Log) openSegment(number uint64, path string) error {
 	}
 	s := &segment{number: number, path: path, file: f}
 	w.segments = append(w.segments, s)
+	if err := awaitDirectWrites(f); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
 	if s.size, err = f.Size(); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
