@@ -29,9 +29,14 @@ type partitionCursor struct {
 
 // addCursor adds a cursor for some of the reader's selectors.
 func (r *readState) addCursor(c partitionCursor, members []int) {
-	c.reader = r
-	c.follow(members)
-	r.cursors = append(r.cursors, &c)
+	added := &r.only
+	if added.selectors != nil || c.start != nil { // it is in use, or a preparation may keep the cursor
+		added = new(partitionCursor)
+	}
+	*added = c
+	added.reader = r
+	added.follow(members)
+	r.cursors = append(r.cursors, added)
 }
 
 // follow sets which of the reader's selectors the cursor is for.

@@ -51,8 +51,9 @@ func (r *readState) addCursors(current *catalog.Catalog, start wire.Start) error
 		}
 		r.addStarts(current, covered, at)
 	}
-	r.extended = len(others) > 0
-	r.addStarts(current, others, wire.Start{Kind: wire.StartEarliest})
+	if r.extended = len(others) > 0; r.extended {
+		r.addStarts(current, others, wire.Start{Kind: wire.StartEarliest})
+	}
 	return nil
 }
 

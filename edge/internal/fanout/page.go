@@ -31,7 +31,8 @@ func (f *Fanout) Deliver(p Pager, b broker.Batch, err error) {
 // ReadPage delivers the events that a settled reader has now, and closes the reader. It
 // leaves the loop only if it must read from disk.
 func (f *Fanout) ReadPage(r Reader, conn loop.ID, p Pager) {
-	if r.Cached() {
+	// A pull of one topic reads all of its page or nothing, so it finds out by itself whether that is cached.
+	if s := r.Selectors(); len(s) == 1 && !s[0].Pattern() && subscriptionOf(r) != nil || r.Cached() {
 		if b, err := pullCached(r, p.Limit()); err != nil || len(b.Items) > 0 || b.UpToDate {
 			r.Close()
 			f.deliverPaced(p, conn, b, err)

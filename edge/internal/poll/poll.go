@@ -24,7 +24,7 @@ const settleTimeout = time.Second
 // the same head, whatever their cursor.
 type Plan struct {
 	header      http.Header // more headers of the response; nil: only the usual ones
-	target      string      // the request's path and query
+	next        []byte      // see appendNextQuery
 	ifNoneMatch []string
 	coding      string // content coding that the client accepts; "": none
 	limit       int
@@ -35,7 +35,7 @@ type Plan struct {
 
 // NewPlan returns the plan for a request. header has the response headers set so far.
 func NewPlan(r *http.Request, header http.Header, q *query.Query, f query.Format) Plan {
-	p := Plan{target: r.RequestURI, ifNoneMatch: r.Header.Values("If-None-Match"), format: f, limit: q.Limit, closeAfter: r.Close, noBody: r.Method == http.MethodHead}
+	p := Plan{next: appendNextQuery(nil, r.RequestURI), ifNoneMatch: r.Header.Values("If-None-Match"), format: f, limit: q.Limit, closeAfter: r.Close, noBody: r.Method == http.MethodHead}
 	if r.Header.Get("Origin") != "" || r.ProtoMinor == 0 {
 		p.header = header
 	}

@@ -96,8 +96,7 @@ func (p *poll) appendHead(dst []byte, status int, cursor string) []byte {
 		_ = p.header.Write(&more)
 		dst, extra = append(dst, more.Bytes()...), more.Len()
 	}
-	var room [256]byte
-	return pollhead.Append(dst, cursor, appendNextQuery(room[:0], p.target), extra, p)
+	return pollhead.Append(dst, cursor, p.next, extra, p)
 }
 
 // CursorSalt implements [pollhead.Signer].

@@ -32,7 +32,7 @@ func TestTheNextLinkHasTheSameQueryWithTheNewCursor(t *testing.T) {
 }
 
 func TestAPollsAnswerIsMadeInPlace(t *testing.T) {
-	p := &poll{Plan: Plan{target: "/v1/events?topic=a&after=C", ifNoneMatch: []string{`W/"C"`}}}
+	p := &poll{Plan: Plan{next: []byte("&topic=a"), ifNoneMatch: []string{`W/"C"`}}}
 	dst := make([]byte, 0, 4<<10)
 	for name, b := range map[string]*broker.Batch{"304": {Cursor: "C"}, "200": {Cursor: "D"}} {
 		if n := testing.AllocsPerRun(100, func() { dst = p.appendAnswer(dst[:0], b) }); n > 1 { // the joined tags
@@ -42,7 +42,7 @@ func TestAPollsAnswerIsMadeInPlace(t *testing.T) {
 }
 
 func BenchmarkPollAnswer(b *testing.B) {
-	p := &poll{Plan: Plan{target: "/v1/events?topic=a&after=C", ifNoneMatch: []string{`W/"C"`}}}
+	p := &poll{Plan: Plan{next: []byte("&topic=a"), ifNoneMatch: []string{`W/"C"`}}}
 	dst := make([]byte, 0, 4<<10)
 	b.ReportAllocs()
 	for b.Loop() {
