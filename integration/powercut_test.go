@@ -60,9 +60,10 @@ func (d *loopDisk) cut() {
 	}
 }
 
-// mend mounts the disk again. Its process has ended.
+// mend mounts the disk again. Its process has ended. It mounts a copy, since another test's mount namespace may keep the
+// dead file system of the image alive.
 func (d *loopDisk) mend() {
-	for _, c := range [][]string{{"umount", d.dir}, {"mount", "-o", "loop", d.image, d.dir}} {
+	for _, c := range [][]string{{"umount", d.dir}, {"cp", d.image, d.image + ".new"}, {"mv", d.image + ".new", d.image}, {"mount", "-o", "loop", d.image, d.dir}} {
 		if out, err := exec.Command(c[0], c[1:]...).CombinedOutput(); err != nil {
 			d.t.Fatalf("%v: %v: %s", c, err, out)
 		}
