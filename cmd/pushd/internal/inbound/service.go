@@ -127,8 +127,8 @@ func (s *Service) receive(w http.ResponseWriter, r *http.Request, p *api.Publish
 	result := p.Broker.PublishBatch(ctx, []protocol.Publish{publish})[0]
 	if result.Err == nil {
 		p.Published.Add(1)
-	} else if e := api.ErrorOf(result.Err); e.Code == protocol.StoreTimeout {
-		return none, protocol.OutcomeUnknown.Errorf("%s", e.Detail)
+	} else if code := api.ErrorOf(result.Err).Code; code == protocol.StoreTimeout || code == protocol.OutcomeUnknown {
+		return none, protocol.OutcomeUnknown.Errorf("no quorum confirmed the event in time, so it may or may not be stored; deliver it again")
 	}
 	return result.Published, result.Err
 }
