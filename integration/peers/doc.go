@@ -37,4 +37,7 @@
 // event; JetStream's default syncs every two minutes, and with sync_interval always
 // before each answer. pushd also remembers the events' ids; JetStream is given none,
 // which is its cheaper way. The clusters that are not measured at the moment idle.
+//
+// The four benchmarks Consumers* compare workers with those of a JetStream pull consumer
+// of three replicas. Both wait until their acknowledgements are confirmed.
 package peers
