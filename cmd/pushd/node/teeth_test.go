@@ -68,6 +68,14 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"a backup is taken from a stale node", "broker/current.go",
 		"if current || ctx.Value(allowStale{}) != nil {", "if true {", "a backup through",
 	},
+	{
+		"a new leader forgets the leases of a consumer", "broker/webhook/lease.go",
+		"\t\tn.hold(it, next)\n", "\t\tn.hold(it, 1)\n", "two live leases",
+	},
+	{
+		"an acknowledgement is confirmed before it is replicated", "broker/webhook/lease_settle.go",
+		"readers[0].lead.await(ctx, commits...)", "readers[0].lead.await(ctx)", "after its acknowledgement",
+	},
 }
 
 const (
