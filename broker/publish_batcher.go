@@ -27,6 +27,7 @@ type batcher struct {
 	events    int  // that wait
 	bytes     int  // of their proposals
 	released  bool // the next entry need not wait for the [commitGate]
+	expecting bool // it waits for the batch that the gate has released from this node's queue
 	proposers int  // goroutines that propose what waits, one entry at a time each
 }
 
@@ -150,7 +151,7 @@ func (b *batcher) nextEntry() []*submission {
 	}
 	batch := b.waiting[:n:n]
 	b.waiting = b.waiting[n:]
-	b.released = b.released && len(b.waiting) > 0
+	b.released, b.expecting = b.released && len(b.waiting) > 0, false
 	for _, s := range batch {
 		b.events -= s.events
 		b.bytes -= len(s.proposals)

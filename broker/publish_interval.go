@@ -14,7 +14,7 @@ import (
 // This node's events wait in their queue, where they form one batch. Other nodes' batches wait in the batcher.
 type commitGate struct {
 	broker    *Broker
-	releasing sync.Mutex // held during a release; taken before the locks of queues and batchers
+	releasing sync.Mutex // held during a release; taken before the lock of a batcher, and that before a queue's
 
 	mu        sync.Mutex // guards what follows; taken after those locks
 	held      []uint16   // partitions
@@ -66,9 +66,11 @@ func (g *commitGate) release() {
 	}
 	g.mu.Unlock()
 	for _, partition := range held {
-		sending := g.broker.queueOf(partition).release()
+		q := g.broker.queueOf(partition)
 		if here := g.broker.opened(partition); here != nil {
-			here.release(sending)
+			here.release(q)
+		} else {
+			q.release()
 		}
 	}
 }
@@ -96,13 +98,13 @@ func (b *batcher) isHeld() bool {
 	return !b.released && b.broker.commits.holds(b.partition.ID(), b.events, b.bytes)
 }
 
-// release lets the batcher propose one entry. If this node's queue is sending, its batch starts that entry, or else the
-// next tick does.
-func (b *batcher) release(sending bool) {
+// release lets the batcher propose one entry, together with the batch of this node's queue. If there is such a batch,
+// its arrival starts the entry, or else the next tick does.
+func (b *batcher) release(q *queue) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	later := sending && b.isHeld()
-	if b.released = len(b.waiting) > 0; !later {
+	if b.expecting = q.release() && !b.expecting && b.isHeld(); !b.expecting {
+		b.released = len(b.waiting) > 0
 		b.start()
 	}
 }
