@@ -31,6 +31,7 @@ func testWorkers(t *testing.T, partitions int, spec protocol.ConsumerSpec, run f
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorkers(t, partitions, spec)
 		defer w.close()
+		synctest.Wait() // for the leader to load its partitions
 		run(t, w)
 	})
 }
@@ -72,7 +73,8 @@ func (w *workers) failOver() {
 		n.leads.Store(false)
 	}
 	old.(Consumers).d.Close()
-	w.join("self")
+	w.join("self").d.sync()
+	synctest.Wait()
 }
 
 func (w *workers) put(name string, spec protocol.ConsumerSpec) bool {

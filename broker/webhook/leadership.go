@@ -84,10 +84,10 @@ func (l *leadership) resume() {
 	}
 }
 
-// offerNew offers new events to the readers that are at the end of the log.
+// offerNew offers new events, or waits for some.
 func (l *leadership) offerNew() {
 	l.d.mu.Lock()
-	m, version, from, unread := l.matcher, l.version, l.position, len(l.readers) == 0
+	from, unread := l.position, len(l.readers) == 0
 	l.d.mu.Unlock()
 	if unread { // without webhooks, a publish costs no wake-up and no matching
 		select {
@@ -96,21 +96,31 @@ func (l *leadership) offerNew() {
 		}
 		return
 	}
+	if !l.offerBatch() {
+		l.d.broker.Partition(l.partition).AwaitPosition(l.ctx, from+1)
+	}
+}
+
+// offerBatch offers the next events to the readers that are at the end of the log. It returns false if there are none.
+// Calls may be concurrent.
+func (l *leadership) offerBatch() bool {
+	l.d.mu.Lock()
+	m, version, from := l.matcher, l.version, l.position
+	l.d.mu.Unlock()
 	places, gaps, reached := l.d.broker.Partition(l.partition).Places(from, math.MaxUint64, offerEvents, m.match)
 	if reached == from {
-		l.d.broker.Partition(l.partition).AwaitPosition(l.ctx, from+1)
-		return
+		return false
 	}
 	deferred := broker.DeferredUpTo(l.d.broker.Partition(l.partition), from, reached, m.match)
 	l.d.mu.Lock()
 	defer l.d.mu.Unlock()
-	if l.version != version || l.ctx.Err() != nil {
-		return // there are other readers now: match again
+	if l.version != version || l.position != from || l.ctx.Err() != nil {
+		return true // there are other readers now, or another call was faster
 	}
 	l.expirer.noteRemovals()
 	if deferred > 0 {
 		l.skipTo(deferred)
-		return
+		return true
 	}
 	fell := map[*reader]uint64{} // readers that had no room, and how far they had read before
 	for _, at := range places {
@@ -125,6 +135,7 @@ func (l *leadership) offerNew() {
 	}
 	l.position = reached
 	l.d.pump()
+	return true
 }
 
 // skipTo leaves the log up to a position to readOn, which reports gaps before a reader's progress passes them. d.mu is held.

@@ -20,6 +20,7 @@ const (
 	maxWaiting      = 1024     // waiting pulls per consumer and node
 	maxAllWaiting   = 64 << 10 // per node
 	maxTakeRounds   = 16       // batches that one call reads in search of the consumer's types
+	maxCatchUps     = 4        // batches of new events that a peek offers itself
 	minPatched      = 64       // changes between two whole states
 	maxWakeTries    = 30       // askTimeout apart, which outlasts any waiting pull
 	pullPatience    = 3 * time.Second

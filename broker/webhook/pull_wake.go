@@ -67,6 +67,7 @@ func (d *Dispatcher) peek(c *leaseCall) (r leaseReply) {
 	if e == nil {
 		return r
 	}
+	d.catchUp(e)
 	r.Ready = e.leasable()
 	for _, n := range e.readers {
 		l := n.lead
@@ -78,6 +79,19 @@ func (d *Dispatcher) peek(c *leaseCall) (r leaseReply) {
 		e.pull.watchers = append(e.pull.watchers, c.From)
 	}
 	return r
+}
+
+// catchUp offers the newest events to a consumer's readers, so that a pull right after a publish is complete. It
+// releases d.mu meanwhile.
+func (d *Dispatcher) catchUp(e *endpoint) {
+	for _, n := range slices.Clone(e.readers) {
+		l, end := n.lead, d.broker.Position(n.lead.partition)
+		for try := 0; try < maxCatchUps && n.tail && !n.ended && l.position < end; try++ {
+			d.mu.Unlock()
+			l.offerBatch()
+			d.mu.Lock()
+		}
+	}
 }
 
 // lockConsumer takes d.mu and returns a consumer's endpoint, nil if this node's catalog lacks it.
