@@ -54,8 +54,9 @@ type Consumer struct {
 	State       string     `json:"state"`
 	StateReason string     `json:"state_reason"` // why events wait, or that retention will soon remove some; "" if all is well
 	Created     time.Time  `json:"created"`
-	Lag         WebhookLag `json:"lag"`    // unfinished events, including leased ones
-	Leased      int        `json:"leased"` // events that workers hold now
+	Lag         WebhookLag `json:"lag"`          // unfinished events, including leased ones
+	Leased      int        `json:"leased"`       // events that workers hold now
+	DeadLetters uint64     `json:"dead_letters"` // retained in its dead-letter topic, including redelivered ones
 }
 
 // ConsumerList is the response to GET /v1/consumers, ordered by name.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +25,7 @@ type workers struct {
 	byID     sync.Map     // Consumers
 	calls    atomic.Int64 // between nodes
 	later    atomic.Int64 // nanoseconds by which the nodes' clocks are ahead
+	warnings atomic.Int64 // log lines about retention
 	loseTake atomic.Bool  // the response to the next take is lost
 }
 
@@ -50,10 +52,17 @@ func newWorkers(t testing.TB, partitions int, spec protocol.ConsumerSpec) *worke
 
 // join starts a node. The one with the id "self" leads everything.
 func (w *workers) join(id string) Consumers {
-	n := w.start(Options{Self: id, Call: w.call, Now: func() time.Time { return time.Now().Add(time.Duration(w.later.Load())) }})
+	n := w.start(Options{Log: slog.New(slog.NewTextHandler(w, nil)), Self: id, Call: w.call, Now: func() time.Time { return time.Now().Add(time.Duration(w.later.Load())) }})
 	n.leads.Store(id == "self")
 	w.byID.Store(id, ConsumersOf(n.d))
 	return ConsumersOf(n.d)
+}
+
+func (w *workers) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "retention limit") {
+		w.warnings.Add(1)
+	}
+	return len(line), nil
 }
 
 func (w *workers) call(ctx context.Context, node string, req []byte) ([]byte, error) {
@@ -171,8 +180,8 @@ func (w *workers) leaseAll(each func(receipts []string)) (count int) {
 
 func (w *workers) wantDead(events int) {
 	w.t.Helper()
-	if got := len(w.read("$consumer.dead.jobs")); got != events {
-		w.t.Errorf("got %d dead letters, want %d", got, events)
+	if got := len(w.read("$consumer.dead.jobs")); got != events || w.status().DeadLetters != uint64(events) {
+		w.t.Errorf("got %d dead letters and a count of %d, want %d", got, w.status().DeadLetters, events)
 	}
 }
 

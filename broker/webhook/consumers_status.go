@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -44,14 +45,18 @@ func (c Consumers) inspect(ctx context.Context, w *catalog.Webhook) (protocol.Co
 	if err != nil {
 		return v, err
 	}
-	list = append(list, redelivering)
+	dead, err := c.d.broker.Topic(ctx, deadTopicOf(w))
+	if err != nil && protocol.CodeOf(err) != protocol.NoSuchTopic {
+		return v, err
+	}
+	list, v.DeadLetters = append(list, redelivering), dead.Events
 	var risk, limit string
 	for _, info := range list {
 		v.Leased += info.Leased
-		risk, limit = max(risk, info.Risk), max(limit, limitReached(info))
+		risk, limit = cmp.Or(risk, info.Risk), cmp.Or(limit, limitReached(info))
 	}
 	if risk != "" {
-		risk = "retention will soon remove events: " + risk + "; add workers, or raise the limit with 'pushctl policies set'"
+		risk += "; add workers, or raise the limit with 'pushctl policies set'"
 	}
 	v.Lag, v.StateReason = lagOf(list, c.d.now()), strings.Trim(risk+"; "+limit, "; ")
 	return v, nil

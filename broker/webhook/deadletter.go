@@ -100,6 +100,9 @@ func (b *deadLetters) store() error {
 			d.counters.Dead++
 		}
 	}
+	if b.reader.leases != nil && (b.reason == reasonExpiring || b.reason == reasonRemoved) {
+		d.warnOfRetention(b.reader.endpoint, b.records[0].Topic)
+	}
 	return nil
 }
 

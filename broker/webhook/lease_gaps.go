@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/consumer"
@@ -21,6 +22,15 @@ func (d *Dispatcher) keepGaps(n *reader, gaps []protocol.Gap) {
 	n.markChanged()
 	n.lead.changed(0, 0)
 	d.enqueue(n.endpoint)
+}
+
+// warnOfRetention logs, once a minute, that retention dead-letters a consumer's backlog. d.mu is held.
+func (d *Dispatcher) warnOfRetention(e *endpoint, topic string) {
+	if time.Since(e.pull.warned) >= time.Minute {
+		e.pull.warned = time.Now()
+		d.log.Warn("a consumer's events reached their topic's retention limit and were dead-lettered; add workers, then run 'pushctl consumers redeliver'",
+			"consumer", e.hook.Pull.Name, "topic", topic)
+	}
 }
 
 // gapsAt returns the gap of a lost event whose topic may be unknown. If the log no longer says, it has no offsets.

@@ -188,6 +188,7 @@ func TestRetentionIsAnnouncedAndThenReportedAsAGap(t *testing.T) {
 		w.publishMany("a", 30)
 		time.Sleep(time.Second)
 		w.wantDead(10)
+		w.wantReason("is removing")
 		w.failOver()
 		_, release, err := w.edge.Pull(context.Background(), "jobs", 100, 0, 0)
 		if err != nil {
@@ -223,8 +224,8 @@ func TestABacklogIsAnnouncedAndDeadLetteredBeforeItsAge(t *testing.T) {
 		w.wantDead(300)
 		w.ack(leased...)
 		w.wantPull()
-		if s := w.Stats().Consumers; s.Leases != 0 || s.Dead != 300 {
-			t.Errorf("got %+v, want no lease and 300 dead letters", s)
+		if s := w.Stats().Consumers; s.Leases != 0 || s.Dead != 300 || w.warnings.Load() != 1 {
+			t.Errorf("got %+v and %d warnings, want no lease, 300 dead letters and one warning", s, w.warnings.Load())
 		}
 	})
 }

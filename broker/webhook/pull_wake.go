@@ -28,6 +28,7 @@ type pullQueue struct {
 	taken    chan struct{} // capacity 1: a pull has taken its events
 	turn     int           // among the readers of a partition
 	lastTake time.Time
+	warned   time.Time // when a loss to retention was last logged
 }
 
 // unpark passes offers to the pull that has waited longest, and reports whether there was one.

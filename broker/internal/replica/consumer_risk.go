@@ -49,18 +49,21 @@ func (p *Replica) oldestOpen(s *consumer.State) map[string]uint64 {
 // riskOf describes the limit that will soon remove an event. Later events count even if they are finished. The warning
 // by age comes earlier, because dead-lettering begins at three quarters of it. p.mu is held.
 func (p *Replica) riskOf(t *topics.Topic, position uint64, limits catalog.Limits) string {
+	const soon = "retention will soon remove events: "
 	if s, i, ok := p.findRecord(position); ok && limits.Age > 0 && p.now().Sub(time.Unix(0, s.Time(i))) >= limits.Age/2 {
-		return fmt.Sprintf("the oldest unfinished event of %s has reached half of the topic's max_age (%v)", t.Name, limits.Age)
+		return fmt.Sprintf(soon+"the oldest unfinished event of %s has reached half of the topic's max_age (%v)", t.Name, limits.Age)
 	}
 	near := func(n, limit uint64) bool { return limit > 0 && n >= limit-limit/4 }
 	if !near(t.Events(), limits.Events) && !near(t.Bytes, limits.Bytes) {
 		return ""
 	}
 	switch events := p.countRecords(t, position-1, t.LastPosition); {
+	case events == t.Events() && t.First > 1 && (events == limits.Events || limits.Bytes > 0 && t.Bytes+t.Bytes/events > limits.Bytes):
+		return fmt.Sprintf("retention is removing events: the backlog of %s fills the topic's max_events (%d) or max_bytes (%d), so each new event dead-letters the oldest", t.Name, limits.Events, limits.Bytes)
 	case near(events, limits.Events):
-		return fmt.Sprintf("the backlog of %s spans %d events, and the topic's max_events is %d", t.Name, events, limits.Events)
+		return fmt.Sprintf(soon+"the backlog of %s spans %d events, and the topic's max_events is %d", t.Name, events, limits.Events)
 	case near(t.Bytes/t.Events()*events, limits.Bytes):
-		return fmt.Sprintf("the backlog of %s spans about %d bytes, and the topic's max_bytes is %d", t.Name, t.Bytes/t.Events()*events, limits.Bytes)
+		return fmt.Sprintf(soon+"the backlog of %s spans about %d bytes, and the topic's max_bytes is %d", t.Name, t.Bytes/t.Events()*events, limits.Bytes)
 	}
 	return ""
 }

@@ -110,6 +110,7 @@ func printConsumer(p *printer, v protocol.Consumer, err error) error {
 		{"reason", v.StateReason},
 		{"lag", describeLag(v.Lag)},
 		{"leased", fmt.Sprint(v.Leased)},
+		{"dead letters", fmt.Sprint(v.DeadLetters)},
 		{"ordering", v.Ordering},
 		{"lease", v.Lease},
 		{"attempts", fmt.Sprint("at most ", v.MaxAttempts)},
