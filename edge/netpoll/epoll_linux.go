@@ -19,6 +19,9 @@ import (
 // HaveEpoll says that [NewEpoll] works on this system.
 const HaveEpoll = true
 
+// quietTurns is how many turns in a row a loop takes without notifying the Go scheduler.
+const quietTurns = 4
+
 // epoll is a level-triggered epoll: it reports a socket again until all data is read, so
 // no data can be missed. Its descriptor is registered with Go's own poller, so only a
 // goroutine waits for events. A thread that blocks in epoll_wait would need twice the CPU
@@ -29,6 +32,7 @@ type epoll struct {
 	fd    int
 	ready [256]unix.EpollEvent
 	until time.Time   // read deadline of file
+	busy  int         // calls of ask since the loop last slept
 	woken atomic.Bool // Wake was called, and moves that deadline
 
 	tls       []*tlsTransport // by descriptor; nil for sockets without TLS
@@ -75,7 +79,9 @@ func (p *epoll) Wait(events []Event, until time.Time, block bool) []Event {
 	}
 	n, asked := 0, false
 	if p.woken.Load() || p.raw.Read(func(uintptr) bool {
-		n, asked = p.ask(), true
+		if n, asked = p.ask(), true; n == 0 {
+			p.busy = 0
+		}
 		return n != 0
 	}) != nil {
 		p.woken.Store(false)
@@ -89,15 +95,16 @@ func (p *epoll) Wait(events []Event, until time.Time, block bool) []Event {
 
 func longAgo() time.Time { return time.Unix(1, 0) }
 
-// ask gets events without waiting. It returns their number in ready, -1 after an error.
+// ask gets events without waiting. It returns their number in ready, -1 after an error such as EINTR.
 func (p *epoll) ask() int {
-	for {
-		// Raw, like transfer: an ordinary system call wakes the runtime's monitor thread.
-		n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd), uintptr(unsafe.Pointer(&p.ready)), uintptr(len(p.ready)), 0, 0, 0)
-		if errno != unix.EINTR {
-			return int(n)
-		}
+	// An ordinary system call wakes the runtime's monitor thread, which costs more than a short turn. A loop that stays
+	// busy needs that thread: it preempts the loop, and polls the network for other goroutines.
+	if p.busy++; p.busy > quietTurns {
+		n, _ := unix.EpollWait(p.fd, p.ready[:], 0)
+		return n
 	}
+	n, _, _ := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd), uintptr(unsafe.Pointer(&p.ready)), uintptr(len(p.ready)), 0, 0, 0)
+	return int(n)
 }
 
 func (p *epoll) collect(events []Event, n int) []Event {
