@@ -17,6 +17,7 @@ import (
 const (
 	jobsPattern = "witness.jobs.*"
 	maxAttempts = 3
+	workers     = 2 // per consumer
 	clockSlack  = 100 * time.Millisecond
 )
 
@@ -34,15 +35,17 @@ type consumer struct {
 	lostPull atomic.Pointer[time.Time] // the end of the last pull without a response, which may have carried gaps
 }
 
-// startConsumers starts a parallel and an ordered consumer of jobs. A third is created during the faults, on topics whose
-// retention overtakes it.
+// startConsumers starts a parallel and an ordered consumer of jobs. One seed in three adds a consumer that retention
+// overtakes. One consumer in four is created during the faults.
 func (w *Witness) startConsumers() {
-	w.insist(w.chance(0), http.MethodPut, "/v1/policies/"+jobsPattern, `{"max_events":1000000}`)
+	chance := w.chance(18)
+	w.insist(chance, http.MethodPut, "/v1/policies/"+jobsPattern, `{"max_events":1000000}`)
 	w.consumers = []*consumer{
 		{name: "parallel", pattern: jobsPattern, topics: jobTopics},
 		{name: "ordered", pattern: jobsPattern, topics: jobTopics, leases: oracle.Leases{Ordered: true}},
-		{name: "late", pattern: jobsPattern, topics: jobTopics, leases: oracle.Leases{Ordered: w.options.Seed%2 == 0}},
-		{name: "lossy", pattern: lossyPattern, topics: lossyTopics, leases: oracle.Leases{Ordered: w.options.Seed%4 < 2, Lossy: true}},
+	}
+	if w.options.Seed%3 == 0 {
+		w.consumers = append(w.consumers, &consumer{name: "lossy", pattern: lossyPattern, topics: lossyTopics, leases: oracle.Leases{Ordered: w.options.Seed%4 < 2, Lossy: true}})
 	}
 	for i, c := range w.consumers {
 		c.witness, c.cursor, c.leases.MaxAttempts, c.leases.Slack = w, "earliest", maxAttempts, clockSlack
@@ -59,10 +62,9 @@ func (w *Witness) publishJobs(chance *rand.Rand) {
 
 // run creates the consumer, starts its workers, and reads its dead letters before retention can remove them.
 func (c *consumer) run(chance *rand.Rand) {
-	w, workers := c.witness, 2
-	if c.name == "late" {
+	w := c.witness
+	if chance.IntN(4) == 0 {
 		w.pause(chance, 30)
-		workers = 1
 	}
 	if !c.create(chance) {
 		return
