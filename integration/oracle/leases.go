@@ -176,9 +176,10 @@ func (a *Lease) String() string {
 		const clock = "15:04:05.000"
 		return fmt.Sprintf("\n  %s to %s at %s: ", c.Began.UTC().Format(clock), c.Ended.UTC().Format(clock), c.Node)
 	}
-	text := span(a.Call) + fmt.Sprintf("attempt %d is leased for %v", a.Attempt, a.Duration)
+	var text strings.Builder
+	text.WriteString(span(a.Call) + fmt.Sprintf("attempt %d is leased for %v", a.Attempt, a.Duration))
 	for _, s := range a.settlements {
-		text += span(s.Call) + fmt.Sprintf("%s of attempt %d: %s", s.Verb, a.Attempt, map[Outcome]string{Stored: "ok", Refused: "lease_lost", Unknown: "unknown"}[s.Outcome])
+		text.WriteString(span(s.Call) + fmt.Sprintf("%s of attempt %d: %s", s.Verb, a.Attempt, map[Outcome]string{Stored: "ok", Refused: "lease_lost", Unknown: "unknown"}[s.Outcome]))
 	}
-	return text
+	return text.String()
 }
