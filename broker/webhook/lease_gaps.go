@@ -18,6 +18,7 @@ func (d *Dispatcher) keepGaps(n *reader, gaps []protocol.Gap) {
 	d.counters.Consumers.Gaps += uint64(len(gaps))
 	for _, g := range gaps {
 		n.addGap(g)
+		d.notifyGap(n, g) // the response of that pull can be lost
 	}
 	n.markChanged()
 	n.lead.changed(0, 0)

@@ -2,10 +2,12 @@ package webhook
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/protocol"
@@ -203,6 +205,9 @@ func TestRetentionIsAnnouncedAndThenReportedAsAGap(t *testing.T) {
 		}
 		w.publishMany("a", 10) // removes leased events
 		time.Sleep(time.Second)
+		if !slices.ContainsFunc(w.read(consumerStateTopic), func(e *broker.Record) bool { return e.Type == "pushd.consumer.gap" }) {
+			t.Errorf("%s has no gap", consumerStateTopic)
+		}
 		w.ack(receiptsOf(got)...)
 		w.wantDead(10)
 		if got := w.pull(100); len(got.Events) != 10 || got.Gaps != nil {

@@ -18,6 +18,8 @@ import (
 const (
 	stateTopic = "$webhook.state"
 	deadTopic  = "$webhook.dead."
+
+	consumerStateTopic = "$consumer.state" // the same for consumers
 )
 
 // Types of the events in stateTopic, after "pushd.webhook.".
@@ -38,13 +40,14 @@ func (d *Dispatcher) notify(e *endpoint, kind string, at time.Time, detail map[s
 // notifyOnce publishes an event about an endpoint under an id. If another node publishes the same one, it is stored
 // once.
 func (d *Dispatcher) notifyOnce(e *endpoint, kind, id string, detail map[string]any) {
+	topic, family := stateTopic, "pushd.webhook."
+	all := map[string]any{"webhook": e.hook.ID, "url": e.hook.Spec.URL, "description": e.hook.Spec.Description}
 	if e.pull != nil {
-		return
+		topic, family, all = consumerStateTopic, "pushd.consumer.", map[string]any{"consumer": e.hook.Pull.Name}
 	}
-	if matching.Covers(e.selectors, stateTopic) && kind != stateDisabled {
+	if matching.Covers(e.selectors, topic) && kind != stateDisabled {
 		return // events about its own failures would fail, too, without end
 	}
-	all := map[string]any{"webhook": e.hook.ID, "url": e.hook.Spec.URL, "description": e.hook.Spec.Description}
 	if owner := e.hook.Spec.Owner; owner != "" {
 		all["owner"] = owner
 	}
@@ -59,7 +62,7 @@ func (d *Dispatcher) notifyOnce(e *endpoint, kind, id string, detail map[string]
 	}
 	d.spawn(func() {
 		_, err := d.broker.Publish(d.running, &protocol.Publish{Event: protocol.Event{
-			Topic: stateTopic, ID: id, Type: "pushd.webhook." + kind, ContentType: "application/json", Data: data,
+			Topic: topic, ID: id, Type: family + kind, ContentType: "application/json", Data: data,
 		}})
 		if err != nil {
 			d.log.Warn("webhook event could not be published", "webhook", e.hook.ID, "kind", kind, "err", err)
@@ -106,12 +109,17 @@ func (d *Dispatcher) noteGaps(n *reader, gaps []protocol.Gap) {
 		if before, ok := n.endpoint.gaps[g.Topic]; ok || len(n.endpoint.gaps) < maxGaps {
 			n.endpoint.gaps[g.Topic] = mergeGaps(before, g)
 		}
-		d.notifyOnce(n.endpoint, stateGap, fmt.Sprintf("%s/%s/%d/%d-%d", n.id, g.Topic, g.Epoch, g.From, g.To), map[string]any{"gap": g})
+		d.notifyGap(n, g)
 		n.endpoint.noteError(d.now(), fmt.Sprintf("events %d to %d of %s were removed (%s) before they could be delivered", g.From, g.To, g.Topic, g.Reason))
 	}
 	if len(gaps) > 0 {
 		n.lead.changed(0, 0)
 	}
+}
+
+// notifyGap publishes a gap. d.mu is held.
+func (d *Dispatcher) notifyGap(n *reader, g protocol.Gap) {
+	d.notifyOnce(n.endpoint, stateGap, fmt.Sprintf("%s/%s/%d/%d-%d", n.id, g.Topic, g.Epoch, g.From, g.To), map[string]any{"gap": g})
 }
 
 // mergeGaps returns two gaps of a topic as one if they touch, otherwise the later one.
