@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -82,6 +83,8 @@ type Dispatcher struct {
 	guard     guard
 	formats   formats
 	confirmer confirmer
+
+	redelivered atomic.Bool // this node has run a reader of dead letters
 	pulls     pulls
 	transport http.RoundTripper
 

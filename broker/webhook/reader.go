@@ -85,6 +85,7 @@ func newReader(e *endpoint, l *leadership, c consumer.Consumer, ordered bool, no
 		}
 	}
 	if strings.HasSuffix(c.ID, redeliverySuffix) {
+		n.lead.d.redelivered.Store(true)
 		n.startRedelivering(c.State.Redelivery)
 	}
 	return n

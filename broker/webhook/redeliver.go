@@ -47,6 +47,9 @@ func (d *Dispatcher) redeliver(ctx context.Context, id, after string) error {
 	}
 }
 
+// HasRedelivered reports whether this node has led a partition with a redelivery, whose state needs peer protocol 8.
+func HasRedelivered(d *Dispatcher) bool { return d.redelivered.Load() }
+
 // redeliveryQuery asks for the lag of a registration's redelivery.
 func redeliveryQuery(c *catalog.Catalog, w *catalog.Webhook) broker.ConsumerQuery {
 	topic := deadTopicOf(w)

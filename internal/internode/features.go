@@ -58,6 +58,9 @@ var since = [...]uint8{
 	Consumers: 8,
 }
 
+// Since returns the first peer protocol version that has the feature.
+func (f Feature) Since() uint8 { return since[f] }
+
 // In reports whether a peer protocol version has the feature.
 func (f Feature) In(version uint8) bool { return version >= since[f] }
 

@@ -26,6 +26,8 @@ const (
 	// FormatApplications is the [Identity] format of a node whose cluster has data of peer protocol version 6. It has the
 	// fields of format 1, and keeps older releases from opening the directory.
 	FormatApplications = 2
+	// FormatConsumers is the same for version 8.
+	FormatConsumers = 3
 
 	// PeersFile stores the other nodes' last gossip addresses.
 	PeersFile = "peers.json"
@@ -109,8 +111,8 @@ func (d *Dir) load() error {
 	if err := json.Unmarshal(text, &d.Identity); err != nil || d.NodeID == "" {
 		return fmt.Errorf("%s is damaged (%v); if the other replicas are healthy, move the data directory away and join again as a new node", filepath.Join(d.Path, identityFile), err)
 	}
-	if d.Format < identityFormat || d.Format > FormatApplications {
-		return fmt.Errorf("%s has format %d, this pushd knows format %d; use the pushd that wrote it", d.Path, d.Format, FormatApplications)
+	if d.Format < identityFormat || d.Format > FormatConsumers {
+		return fmt.Errorf("%s has format %d, this pushd knows format %d; use the pushd that wrote it", d.Path, d.Format, FormatConsumers)
 	}
 	if d.Left {
 		return d.MayNotReturn()

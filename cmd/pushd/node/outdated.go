@@ -6,9 +6,10 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cluster"
-	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/internal/internode"
 )
 
 // logsPolicies reports whether any node has a partition in the format of protocol version 5. That stays so when an older
@@ -27,16 +28,34 @@ func outdatedProblems(nodes []cluster.Node) (problems []string) {
 	return problems
 }
 
+// floors are the protocol versions whose data older releases cannot read, newest first, with the identity format that
+// keeps those releases from opening the directory.
+var floors = []struct {
+	feature internode.Feature
+	format  int
+	used    func(*Node) bool
+}{
+	{internode.Consumers, datadir.FormatConsumers, func(n *Node) bool {
+		consumers, _ := n.catalog.Current().SplitWebhooks()
+		return len(consumers) > 0 || webhook.HasRedelivered(n.webhooks)
+	}},
+	{internode.ExtendedEvents, datadir.FormatApplications, func(n *Node) bool {
+		return catalog.HasApplicationFormat(n.catalog.Current()) || broker.HasApplicationFormat(n.broker)
+	}},
+}
+
 // protocolFloor returns the protocol version that the data of a node's cluster needs, 0 if any will do.
 func protocolFloor(dir *datadir.Dir) uint8 {
-	if dir.Current().Format >= datadir.FormatApplications {
-		return peer.VersionApplications
+	for _, f := range floors {
+		if dir.Current().Format >= f.format {
+			return f.feature.Since()
+		}
 	}
 	return 0
 }
 
-// downgradeGuard keeps older releases out of the cluster and the data directory once data of protocol version 6 exists.
-// Such a node would accept revoked tokens, and make the others publish without senders.
+// downgradeGuard keeps older releases out of the cluster and the data directory once data exists that they cannot read.
+// Such a node would also make the others stop using the newer features, such as senders and consumers.
 type downgradeGuard struct {
 	n      *Node
 	warned bool
@@ -44,22 +63,26 @@ type downgradeGuard struct {
 
 func (g *downgradeGuard) check() {
 	n := g.n
-	if protocolFloor(n.dir) != 0 || !g.needed() {
-		return
+	for _, f := range floors {
+		if n.dir.Current().Format >= f.format {
+			return
+		}
+		if f.used(n) || slices.ContainsFunc(n.gossip.Nodes(), func(other cluster.Node) bool { return f.feature.In(other.Protocols.Min) }) {
+			g.raise(f.feature.Since(), f.format)
+		}
 	}
-	if err := cluster.RaiseProtocolFloor(n.gossip, peer.VersionApplications); err != nil {
+}
+
+func (g *downgradeGuard) raise(version uint8, format int) {
+	n := g.n
+	if err := cluster.RaiseProtocolFloor(n.gossip, version); err != nil {
 		if !g.warned {
-			n.log.Error("a node cannot read this cluster's data; events have no sender until you upgrade or stop it", "err", err)
+			n.log.Error("a node cannot read this cluster's data; newer features are off until you upgrade or stop it", "err", err)
 		}
 		g.warned = true
 		return
 	}
-	if err := n.dir.Update(func(id *datadir.Identity) { id.Format = datadir.FormatApplications }); err != nil {
+	if err := n.dir.Update(func(id *datadir.Identity) { id.Format = format }); err != nil {
 		n.log.Warn("cannot mark the data directory as upgraded; the next start tries again", "err", err)
 	}
-}
-
-func (g *downgradeGuard) needed() bool {
-	return catalog.HasApplicationFormat(g.n.catalog.Current()) || broker.HasApplicationFormat(g.n.broker) ||
-		slices.ContainsFunc(g.n.gossip.Nodes(), func(other cluster.Node) bool { return other.Protocols.Min >= peer.VersionApplications })
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/internal/internode"
@@ -43,6 +44,41 @@ func TestOlderNodesAreRejectedOnceTheyCannotReadTheData(t *testing.T) {
 				}
 				time.Sleep(10 * time.Second)
 				s.wantFloor(peer.VersionApplications, 2)
+			})
+		})
+	}
+}
+
+func TestConsumersAndRedeliveriesEndRollback(t *testing.T) {
+	for name, use := range map[string]func(revoking) error{
+		"consumer": func(s revoking) error {
+			_, _, err := webhook.ConsumersOf(s.node(0).webhooks).Put(s.Context(), "jobs", protocol.ConsumerSpec{Topics: []string{"a"}})
+			return err
+		},
+		"redelivery": func(s revoking) error {
+			hooks := webhook.Registry{Dispatcher: s.node(0).webhooks}
+			w, err := hooks.Create(s.Context(), protocol.WebhookSpec{URL: "https://hooks.example", Topics: []string{"a"}, Verify: new(false)})
+			if err != nil {
+				return err
+			}
+			s.node(0).broker.PublishBatch(s.Context(), []protocol.Publish{{Event: protocol.Event{Topic: "$webhook.dead." + w.ID}}})
+			time.Sleep(10 * time.Second)
+			s.wantFloor(1, 1)
+			_, err = hooks.Redeliver(s.Context(), w.ID, "")
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSim(t, func(t *testing.T, world *sim) {
+				s := newRevoking(world, [2]uint8{})
+				time.Sleep(10 * time.Second)
+				if err := use(s); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(10 * time.Second)
+				s.Crash(1)
+				s.Start(1)
+				s.wantFloor(internode.Consumers.Since(), 3)
 			})
 		})
 	}
