@@ -112,10 +112,10 @@ func mayReadConsumers(c *cli.Context, cl *client.Client) bool {
 
 func noteSnapshotExtras(c *cli.Context, verb string, webhooks, revocations, consumers int) {
 	if consumers > 0 {
-		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %s %d consumers\n", verb, consumers)
+		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %s %s\n", verb, counted(uint64(consumers), "consumer"))
 	}
 	if webhooks+revocations > 0 {
-		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %s %d webhooks and %d revocations\n", verb, webhooks, revocations)
+		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %s %s and %s\n", verb, counted(uint64(webhooks), "webhook"), counted(uint64(revocations), "revocation"))
 	}
 }
 
