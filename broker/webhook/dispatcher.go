@@ -85,8 +85,8 @@ type Dispatcher struct {
 	confirmer confirmer
 
 	redelivered atomic.Bool // this node has run a reader of dead letters
-	pulls     pulls
-	transport http.RoundTripper
+	pulls       pulls
+	transport   http.RoundTripper
 
 	allowed        allowList
 	adminTransport http.RoundTripper // for webhooks without an owner, so that no owner reuses their connections; nil: transport
