@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
@@ -19,21 +18,21 @@ import (
 // HaveEpoll says that [NewEpoll] works on this system.
 const HaveEpoll = true
 
-// quietTurns is how many turns in a row a loop takes without notifying the Go scheduler.
-const quietTurns = 4
+// wakeKey is the key of the poller's own eventfd. No connection has it.
+const wakeKey = ^uint64(0)
 
 // epoll is a level-triggered epoll: it reports a socket again until all data is read, so
 // no data can be missed. Its descriptor is registered with Go's own poller, so only a
 // goroutine waits for events. A thread that blocks in epoll_wait would need twice the CPU
 // time at low traffic.
 type epoll struct {
-	file  *os.File
-	raw   syscall.RawConn
-	fd    int
-	ready [256]unix.EpollEvent
-	until time.Time   // read deadline of file
-	busy  int         // calls of ask since the loop last slept
-	woken atomic.Bool // Wake was called, and moves that deadline
+	file    *os.File
+	raw     syscall.RawConn
+	fd      int
+	eventFD int
+	ready   [256]unix.EpollEvent
+	until   time.Time // read deadline of file
+	busy    int       // calls of ask since the loop last slept
 
 	tls       []*tlsTransport // by descriptor; nil for sockets without TLS
 	unread    []*tlsTransport // TLS may have decrypted data for them, which epoll does not report
@@ -53,10 +52,19 @@ func NewEpoll() (Poller, error) {
 		_ = unix.Close(fd)
 		return nil, fmt.Errorf("create an epoll instance: %w", err)
 	}
-	p := &epoll{file: os.NewFile(uintptr(fd), "epoll"), fd: fd}
+	p := &epoll{file: os.NewFile(uintptr(fd), "epoll"), fd: fd, eventFD: -1}
 	if p.raw, err = p.file.SyscallConn(); err != nil {
 		p.End()
 		return nil, fmt.Errorf("create an epoll instance: %w", err)
+	}
+	if p.eventFD, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
+		p.End()
+		return nil, fmt.Errorf("create an eventfd: %w", err)
+	}
+	// With edge triggering, the eventfd need not be read.
+	if err := p.control(unix.EPOLL_CTL_ADD, p.eventFD, wakeKey, unix.EPOLLIN|unix.EPOLLET); err != nil {
+		p.End()
+		return nil, err
 	}
 	return p, nil
 }
@@ -77,23 +85,18 @@ func (p *epoll) Wait(events []Event, until time.Time, block bool) []Event {
 		p.until = until
 		_ = p.file.SetReadDeadline(until)
 	}
-	n, asked := 0, false
-	if p.woken.Load() || p.raw.Read(func(uintptr) bool {
-		if n, asked = p.ask(), true; n == 0 {
+	n := 0
+	err := p.raw.Read(func(uintptr) bool {
+		if n = p.ask(); n == 0 {
 			p.busy = 0
 		}
 		return n != 0
-	}) != nil {
-		p.woken.Store(false)
-		p.until = longAgo() // so that the next call sets its deadline
-	}
-	if !asked { // frequent wake-ups must not starve the sockets
-		n = p.ask()
+	})
+	if err != nil {
+		return events // the deadline has passed
 	}
 	return p.collect(events, n)
 }
-
-func longAgo() time.Time { return time.Unix(1, 0) }
 
 // ask gets events without waiting. It returns their number in ready, -1 after an error such as EINTR.
 func (p *epoll) ask() int {
@@ -110,6 +113,9 @@ func (p *epoll) ask() int {
 func (p *epoll) collect(events []Event, n int) []Event {
 	for _, e := range p.ready[:max(n, 0)] {
 		key := uint64(uint32(e.Fd)) | uint64(uint32(e.Pad))<<32
+		if key == wakeKey {
+			continue
+		}
 		hungUp := e.Events&(unix.EPOLLHUP|unix.EPOLLERR) != 0
 		events = append(events, Event{
 			Key:      key,
@@ -121,10 +127,10 @@ func (p *epoll) collect(events []Event, n int) []Event {
 	return events
 }
 
-// Wake expires the deadline of Wait, which takes no system call. The flag covers a Wait that is about to set a new one.
 func (p *epoll) Wake() {
-	p.woken.Store(true)
-	_ = p.file.SetReadDeadline(longAgo()) // fails only after End
+	one := [8]byte{1}
+	// Raw, as in ask. It fails only if the counter is full: then the poller is awake.
+	_, _, _ = unix.RawSyscall(unix.SYS_WRITE, uintptr(p.eventFD), uintptr(unsafe.Pointer(&one)), uintptr(len(one)))
 }
 
 func (p *epoll) Add(in Incoming, key uint64) (int32, error) {
@@ -271,7 +277,12 @@ func (p *epoll) Release(fd int32) (net.Conn, error) {
 	return c, nil
 }
 
-func (p *epoll) End() { _ = p.file.Close() }
+func (p *epoll) End() {
+	if p.eventFD >= 0 {
+		_ = unix.Close(p.eventFD)
+	}
+	_ = p.file.Close()
+}
 
 // acceptor accepts connections without registering them with Go's poller.
 type acceptor struct {

@@ -9,6 +9,7 @@ const (
 	maxPipeWrite = 64 << 10         // bytes that it copies for one write; the rest stays in the loop's backlog
 	maxTLSWrite  = 64 << 10         // bytes that TLS encrypts for one write
 	minTLSWrite  = 1 << 10          // the same while the loop's sockets have not accepted MaxLoopQueued encrypted bytes
+	quietTurns   = 4                // that a loop takes in a row without notifying the Go scheduler
 	maxUnsent    = 128 << 10        // unsent bytes that the kernel queues for a socket
 	keepAlive    = 60 * time.Second // between two TCP keep-alive probes
 )
