@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 
 	"golang.org/x/sys/unix"
 
@@ -66,7 +67,8 @@ func isRefusal(err error) bool {
 }
 
 func (d *directWriter) open(s *segment) (err error) {
-	if _, ok := directDescriptor(s.file); !ok {
+	// On a single processor a blocking sync pauses the node's other work, which then comes in larger batches.
+	if _, ok := directDescriptor(s.file); !ok || runtime.GOMAXPROCS(0) == 1 {
 		return errors.ErrUnsupported
 	}
 	if d.ring == nil {

@@ -34,7 +34,7 @@ func directSegment(t *testing.T, size int) (s *segment, content []byte) {
 	var d directWriter
 	defer d.close()
 	if err := d.open(s); err != nil {
-		t.Skipf("direct writes need ext4 or XFS, and io_uring: %v", err)
+		t.Skipf("direct writes need two processors, ext4 or XFS, and io_uring: %v", err)
 	}
 	return s, content
 }
