@@ -23,10 +23,11 @@ func writtenPages(t *testing.T) map[string]string {
 }
 
 func TestTheGuideStaysShort(t *testing.T) {
-	const budget = 38_000 * 105 / 100 // words, as wc -w counts them
+	const budget = 38_000 * 103 / 100 // words, as wc -w counts them
+	measured := regexp.MustCompile(`(?s)<!-- compare/.*?<!-- /compare -->`) // make compare writes these tables
 	words := 0
 	for _, text := range writtenPages(t) {
-		words += len(strings.Fields(text))
+		words += len(strings.Fields(measured.ReplaceAllString(text, "")))
 	}
 	if words > budget {
 		t.Errorf("got %d words in the written pages, want at most %d: remove repetition, or move details to a DESIGN.md", words, budget)
