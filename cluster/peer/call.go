@@ -258,7 +258,7 @@ func (l *Link) watch(nodeID string, c *caller) {
 		silent := c.silence()
 		switch {
 		case silent > silenceLimit:
-			_ = c.conn.Close()
+			abort(c.conn)
 			return
 		case silent > lateAfter && time.Since(pinged) >= pingPeriod:
 			pinged = time.Now()
@@ -296,7 +296,25 @@ func (l *Link) detour(nodeID string, c *caller) {
 		useless = c.conn
 	}
 	l.mu.Unlock()
-	_ = useless.Close()
+	abort(useless)
+}
+
+// abort closes a connection and discards what it has not delivered. TCP would keep sending those requests, and one that
+// arrives after its retry could undo what has happened since, such as the deletion of a topic.
+func abort(conn net.Conn) {
+	for inner := conn; inner != nil; {
+		switch c := inner.(type) {
+		case interface{ SetLinger(seconds int) error }:
+			_, inner = c.SetLinger(0), nil
+		case interface{ NetConn() net.Conn }:
+			inner = c.NetConn()
+		case *relayed:
+			inner = c.Conn
+		default:
+			inner = nil
+		}
+	}
+	_ = conn.Close()
 }
 
 // drain returns when the connection has ended, or has had time to answer its

@@ -208,6 +208,7 @@ func (l *Link) returnDirect(nodeID, addr string, r *relayed, conn net.Conn) {
 		l.mu.Unlock()
 		if calls {
 			c.drain(l.running)
+			abort(conn)
 		}
 		_ = conn.Close()
 		return

@@ -2,9 +2,11 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +44,39 @@ func TestAReceiverThatPausesForLongKeepsItsStream(t *testing.T) {
 		})
 	}
 	wg.Wait()
+}
+
+func TestACallThatWasGivenUpNeverArrives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, links := memnet.New(), map[string]*Link{}
+		hosts := map[string]string{"a": "10.0.0.1", "b": "10.0.0.2"}
+		for id, host := range hosts {
+			l, err := network.Listen(host + ":7341")
+			if err != nil {
+				t.Fatal(err)
+			}
+			links[id] = NewLink(LinkOptions{
+				Self: id, ClusterID: func() string { return "c" }, Listener: l,
+				Resolve: func(id string) (string, bool) { return hosts[id] + ":7341", true },
+				Dial:    func(ctx context.Context, addr string) (net.Conn, error) { return network.Dial(ctx, host, addr) },
+			})
+			defer links[id].Close()
+		}
+		var arrived atomic.Int32
+		links["b"].Handle(1, func(context.Context, string, []byte) ([]byte, error) { arrived.Add(1); return nil, nil })
+		if _, err := links["a"].Call(t.Context(), "b", 1, nil); err != nil {
+			t.Fatal(err)
+		}
+		network.CutOneWay([]string{hosts["a"]}, []string{hosts["b"]})
+		if _, err := links["a"].Call(t.Context(), "b", 1, nil); !errors.Is(err, ErrOutcomeUnknown) {
+			t.Fatalf("across a cut: got %v, want ErrOutcomeUnknown", err)
+		}
+		network.Heal()
+		time.Sleep(time.Minute)
+		if got := arrived.Load(); got != 1 {
+			t.Errorf("got %d calls, want only the one before the cut", got)
+		}
+	})
 }
 
 func TestAStreamToASilentNodeEnds(t *testing.T) {

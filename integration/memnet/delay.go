@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -116,6 +117,9 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	if err := c.awaitArrival(); err != nil {
 		return 0, err
+	}
+	if c.reset.Load() {
+		return 0, syscall.ECONNRESET
 	}
 	c.in.mu.Lock()
 	defer c.in.mu.Unlock()

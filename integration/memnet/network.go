@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -118,6 +119,7 @@ func (n *Network) connect(ctx context.Context, from, to addr, conns chan<- net.C
 func (n *Network) pair(from, to addr) (here, there *conn) {
 	a, b := net.Pipe()
 	here, there = &conn{Conn: a, network: n, local: from, remote: to, in: newArrivals()}, &conn{Conn: b, network: n, local: to, remote: from, in: newArrivals()}
+	here.other, there.other = there, here
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.conns[here], n.conns[there] = struct{}{}, struct{}{}
@@ -129,7 +131,9 @@ type conn struct {
 	net.Conn
 	network       *Network
 	local, remote addr
+	other         *conn
 	in            arrivals
+	reset         atomic.Bool // the other end has discarded what a cut was holding
 	once          sync.Once
 }
 
@@ -140,6 +144,14 @@ func (c *conn) Close() error {
 	c.network.mu.Unlock()
 	c.once.Do(func() { close(c.in.closed) })
 	return c.Conn.Close()
+}
+
+// SetLinger with 0, just before Close, discards what a cut keeps from the other end, as that of TCP does.
+func (c *conn) SetLinger(seconds int) error {
+	c.network.mu.Lock()
+	defer c.network.mu.Unlock()
+	c.other.reset.Store(seconds == 0 && c.network.cuts[[2]string{c.local.host(), c.remote.host()}])
+	return nil
 }
 
 // LocalAddr is this end's address.
