@@ -19,7 +19,7 @@ const powerCuts = "TestNothingAcknowledgedIsLostInPowerCuts"
 var plantedBugs = []struct{ name, file, text, with, finds string }{
 	{
 		"events are acknowledged before they are synced", "raftstore/wal/log.go",
-		"if err := s.file.Sync(); err != nil {", "if err := error(nil); err != nil {", powerCuts,
+		"return s.file.Sync()", "return nil", powerCuts,
 	},
 	{
 		"events that come again are stored again", "broker/internal/replica/apply.go",
@@ -31,7 +31,7 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 	},
 	{
 		"a webhook's progress is not stored", "broker/webhook/leadership.go",
-		"err := l.d.broker.SaveProgress(limited, l.partition, list)", "err := limited.Err()", "again after",
+		"err := l.d.broker.SaveProgress(ctx, l.partition, list)", "err := ctx.Err()", "again after",
 	},
 	{
 		"events expire by the machine's clock", "cmd/pushd/node/node.go",
