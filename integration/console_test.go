@@ -70,9 +70,9 @@ func (u *consoleUser) shows(selector, text string) {
 	u.run(fmt.Sprintf(`new Promise((done, fail) => {
 	const look = () => document.querySelector(%[1]q)?.textContent === %[2]q && done("");
 	new MutationObserver(look).observe(document, { subtree: true, childList: true });
-	setTimeout(() => fail(new Error(%[1]q + " is " + document.querySelector(%[1]q)?.textContent)), 60000);
+	setTimeout(() => fail(new Error(%[1]q + " is " + document.querySelector(%[1]q)?.textContent)), %[3]s);
 	look();
-})`, selector, text))
+})`, selector, text, pageWithin()))
 }
 
 // visits opens a page of the console by its address after "#/", and waits until the page before is gone.

@@ -112,7 +112,7 @@ func (d *devTab) waitFor(text string) error {
 	const finish = (result) => { observer.disconnect(); clearTimeout(timer); done(result); }; // each look forces a layout
 	const observer = new MutationObserver(look);
 	observer.observe(document, { subtree: true, childList: true, characterData: true });
-	const timer = setTimeout(() => finish("it shows " + shown()), 60000);
+	const timer = setTimeout(() => finish("it shows " + shown()), ` + pageWithin() + `);
 	look();
 })`
 	got, err := d.evaluate(script)
@@ -124,6 +124,9 @@ func (d *devTab) waitFor(text string) error {
 	}
 	return err
 }
+
+// pageWithin is how many milliseconds a script may wait, so that it can report what the page shows before its call times out.
+func pageWithin() string { return strconv.FormatInt(readyWithin.Milliseconds()*9/10, 10) }
 
 // evaluate runs a script in the page and returns the text that it, or its promise, results in.
 func (d *devTab) evaluate(script string) (string, error) {
