@@ -1,7 +1,7 @@
 // Package peers compares pushd with other servers, in one run on one machine, and
 // writes the tables and the picture of the guide's page of benchmarks:
 //
-//	make compare               all of it, in about ten minutes
+//	make compare               all of it, in about twelve minutes
 //	make compare ONLY=Publish  one benchmark
 //
 // To compare two builds of pushd instead, without writing anything:
