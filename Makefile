@@ -8,7 +8,7 @@
 # make lint-js ESLint and strict tsc on the JavaScript; part of make test
 # make journeys everything that a user can do, with every flag: integration/testdata/journeys.txt
 # make deps    installs what some tests need beside Go (Debian, Ubuntu)
-# make compare pushd beside other servers: writes the guide's page of benchmarks, in eight minutes;
+# make compare pushd beside other servers: writes the guide's page of benchmarks, in about twelve minutes;
 #              ONLY=Publish measures one part, PUSHD_ROUNDS=20 takes longer
 # make fleet   100,000 WebSockets (PUSHD_SOCKETS) on storage and edge nodes; kills an edge (Linux, 5 GiB)
 # make bench   pushd alone
@@ -110,9 +110,11 @@ race:
 
 # Compares the exported API with that of each release that has an api.gz.
 apidiff:
-	@set -e; old=$$(mktemp); trap 'rm -f $$old' EXIT; for api in integration/testdata/releases/*/api.gz; do \
-		gzip -dc $$api >$$old; \
-		broken=$$($(APIDIFF) -m -incompatible $$old $$($(GO) list -m)); \
+	@set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; \
+	$(APIDIFF) -m -w $$dir/new $$($(GO) list -m); \
+	for api in integration/testdata/releases/*/api.gz; do \
+		gzip -dc $$api >$$dir/old; \
+		broken=$$($(APIDIFF) -m -incompatible $$dir/old $$dir/new 2>$$dir/log) || { cat $$dir/log; exit 1; }; \
 		test -z "$$broken" || { echo "incompatible with $$api:"; echo "$$broken"; exit 1; }; \
 	done
 
