@@ -59,11 +59,21 @@ func TestNodesThatReplayTheirLogsServeNothingStale(t *testing.T) {
 		if _, stderr, code := pushd(t, nil, save...); code == 0 || !strings.Contains(stderr, "--stale") {
 			t.Errorf("got exit code %d and %q, want a failure that names --stale", code, stderr)
 		}
-		if got := mustRun(t, append(save, "--stale")...); !strings.Contains(got, `"events": 10000`) {
-			t.Errorf("got %s, want the 10,000 retained events", got)
+		if got, stderr, code := pushd(t, nil, append(save, "--stale")...); code != 0 || !strings.Contains(got, `"events": 10000`) || !strings.Contains(stderr, staleWarning) {
+			t.Errorf("got exit code %d, %s and %q, want the 10,000 retained events and a warning", code, got, stderr)
+		}
+	})
+	t.Run("history through a survivor warns", func(t *testing.T) {
+		for _, before := range []string{"latest", "39000"} {
+			got, stderr, code := pushd(t, nil, "history", "room", "--before", before, "--limit", "1", "--server", nodes[2].url(""))
+			if code != 0 || got != "1\n" || !strings.Contains(stderr, staleWarning) {
+				t.Errorf("before %s: got exit code %d, %q and %q, want an event and a warning", before, code, got, stderr)
+			}
 		}
 	})
 }
+
+const staleWarning = "may lack acknowledged events and contain deleted ones"
 
 func TestANodeThatCannotWriteASegmentSaysSoAndExits(t *testing.T) {
 	t.Parallel()

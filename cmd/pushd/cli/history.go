@@ -43,6 +43,9 @@ func runHistory(c *cli.Context, cl *client.Client, p *printer) (err error) {
 		return err
 	}
 	reportGaps(c, page.Gaps...)
+	if !page.UpToDate && (o.Before == "latest" || !isCurrent(c, cl, o.Topics)) {
+		warnf(c, "the node cannot confirm that it is current, so this page %s", staleRisk)
+	}
 	for i := range page.Events {
 		if err := printEvent(p, &page.Events[i]); err != nil {
 			return err
@@ -54,6 +57,14 @@ func runHistory(c *cli.Context, cl *client.Client, p *printer) (err error) {
 		_, _ = fmt.Fprintln(c.App.ErrWriter, "pushctl: older events have expired")
 	}
 	return nil
+}
+
+const staleRisk = "may lack acknowledged events and contain deleted ones"
+
+// isCurrent reads a topic's newest page, the only backward page that can be up to date.
+func isCurrent(c *cli.Context, cl *client.Client, topic []string) bool {
+	newest, err := cl.Read(c.Context, client.ReadOptions{Topics: topic, Before: "latest", Limit: 1})
+	return err == nil && newest.UpToDate
 }
 
 func filterFlags() []cli.Flag {

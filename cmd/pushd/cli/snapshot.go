@@ -81,6 +81,9 @@ func saveSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 		client.BackupResult
 		Bytes int64 `json:"bytes"`
 	}{path, result, size}
+	if c.Bool("stale") {
+		warnf(c, "saved with --stale, so the snapshot %s", staleRisk)
+	}
 	noteSnapshotExtras(c, "saved", result.Webhooks, result.Revocations, result.Consumers)
 	return list(p, saved, []any{saved}, []string{"FILE", "EVENTS", "BYTES"}, func(any) []string {
 		return []string{path, fmt.Sprint(result.Events), fmt.Sprint(size)}

@@ -175,7 +175,7 @@ func (c Config) Check() error {
 	case c.TransferMiB < 0:
 		return &ConfigError{"transfer-mib", fmt.Sprintf("%d is not 0 or more", c.TransferMiB)}
 	case c.CommitInterval < 0 || c.CommitInterval > maxCommitInterval:
-		return &ConfigError{"commit-interval", fmt.Sprintf("%v is not between 0s (off) and %v", c.CommitInterval, maxCommitInterval)}
+		return &ConfigError{"commit-interval", fmt.Sprintf("%v is not between 0s and %v", c.CommitInterval, maxCommitInterval)}
 	case c.ReplaceAfter < minGrace:
 		return &ConfigError{"replace-after", fmt.Sprintf("%v is below the minimum of %v, which allows for a restart", c.ReplaceAfter, minGrace)}
 	case c.FoundAfter < 0:
