@@ -56,7 +56,12 @@ func startExampleAppIn(t *testing.T, apps, name string) *exampleApp {
 		}
 		a.end()
 	})
-	a.logged(`(Open) http`)
+	a.waitUpTo(slowWithin, "its URL", func() error { // it starts three nodes, and perhaps a database
+		if !strings.Contains(a.stderr.String(), "Open http") {
+			return errors.New("not in the output")
+		}
+		return nil
+	})
 	return a
 }
 

@@ -290,7 +290,12 @@ func (p *process) waitReplicas(n int) {
 // process has no other way to tell a test that it changed.
 func (p *process) wait(what string, ask func() error) {
 	p.t.Helper()
-	deadline := time.Now().Add(readyWithin)
+	p.waitUpTo(readyWithin, what, ask)
+}
+
+func (p *process) waitUpTo(limit time.Duration, what string, ask func() error) {
+	p.t.Helper()
+	deadline := time.Now().Add(limit)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
