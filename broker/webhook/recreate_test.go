@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -54,20 +55,31 @@ func TestALostConsumerIsRecreatedAfterAGap(t *testing.T) {
 }
 
 func TestAStaleCatalogDoesNotRecreateTheConsumerOfADeletedWebhook(t *testing.T) {
-	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+	var stale atomic.Pointer[node]
+	o := trusting
+	o.CatchUp = func(ctx context.Context) error {
+		if n := stale.Load(); n != nil {
+			return n.Barrier(ctx, 0)
+		}
+		return nil
+	}
+	testCluster(t, 1, o, func(t *testing.T, c *cluster) {
 		w := c.create(protocol.WebhookSpec{})
 		c.publish("a", "delivered")
 		time.Sleep(time.Second)
 		n := c.nodes[0]
 		n.old.Store(c.catalog.Current())
-		n.d.options.CatchUp = func(ctx context.Context) error { return n.Barrier(ctx, 0) }
+		stale.Store(n)
 		if err := n.Change(ctx, catalog.DeleteWebhook{ID: w.ID}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := c.broker.Consumer(ctx, broker.ConsumerQuery{ID: w.ID, Delete: true}); err != nil {
 			t.Fatal(err)
 		}
-		n.d.recreateConsumers(n.d.led[0])
+		n.d.mu.Lock()
+		led := n.d.led[0]
+		n.d.mu.Unlock()
+		n.d.recreateConsumers(led)
 		if got := c.broker.Partition(0).Consumers(); len(got) > 0 {
 			t.Errorf("got the consumers %+v, want none", got)
 		}

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"io/fs"
 	"os"
 	"strings"
@@ -57,10 +58,10 @@ func testSnapshotTargets(t *testing.T, server string) {
 	if syscall.Mkfifo("fifo", 0o600) != nil || os.Symlink("real", "link") != nil || os.Symlink("out", "stdout") != nil {
 		t.Fatal("cannot create the targets")
 	}
-	inspected := make(chan string, 1)
-	go func() {
-		_, talk, _ := runWithInput("", "snapshot inspect fifo")
-		inspected <- talk
+	echoed := make(chan error, 1)
+	go func() { // two commands cannot run at once in one process: urfave/cli shares its help flag
+		snapshot, err := os.ReadFile("fifo")
+		echoed <- errors.Join(err, os.WriteFile("fifo", snapshot, 0o600))
 	}()
 	for name, want := range map[string]fs.FileMode{"fifo": fs.ModeNamedPipe, "link": fs.ModeSymlink} {
 		mustPushd(t, "", "snapshot", "save", name, "--server", server)
@@ -68,8 +69,11 @@ func testSnapshotTargets(t *testing.T, server string) {
 			t.Fatalf("%s was replaced: %v", name, err)
 		}
 	}
-	if talk := <-inspected; !strings.Contains(talk, "verified") {
-		t.Errorf("from the FIFO: got %s, want a whole snapshot", talk)
+	if _, talk, _ := runWithInput("", "snapshot inspect fifo"); !strings.Contains(talk, "verified") {
+		t.Fatalf("from the FIFO: got %s, want a whole snapshot", talk)
+	}
+	if err := <-echoed; err != nil {
+		t.Fatal(err)
 	}
 	out, err := os.Create("out")
 	if err != nil {
