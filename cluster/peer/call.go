@@ -302,17 +302,8 @@ func (l *Link) detour(nodeID string, c *caller) {
 // abort closes a connection and discards what it has not delivered. TCP would keep sending those requests, and one that
 // arrives after its retry could undo what has happened since, such as the deletion of a topic.
 func abort(conn net.Conn) {
-	for inner := conn; inner != nil; {
-		switch c := inner.(type) {
-		case interface{ SetLinger(seconds int) error }:
-			_, inner = c.SetLinger(0), nil
-		case interface{ NetConn() net.Conn }:
-			inner = c.NetConn()
-		case *relayed:
-			inner = c.Conn
-		default:
-			inner = nil
-		}
+	if socket, ok := bare(conn).(interface{ SetLinger(seconds int) error }); ok {
+		_ = socket.SetLinger(0)
 	}
 	_ = conn.Close()
 }

@@ -175,6 +175,9 @@ type relayed struct {
 	closed chan struct{}
 }
 
+// NetConn returns the connection to the relaying node, for [bare].
+func (r *relayed) NetConn() net.Conn { return r.Conn }
+
 func (r *relayed) Close() error {
 	r.once.Do(func() { close(r.closed) })
 	return r.Conn.Close()

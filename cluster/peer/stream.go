@@ -121,7 +121,7 @@ func (l *Link) serveStream(conn net.Conn, from string) {
 	wg.Wait() // the receiver hangs up: a ping to a closed socket would reset it, and lose what is under way
 }
 
-// bare returns the socket below TLS and [quiet].
+// bare returns the socket below TLS, [quiet] and [relayed].
 func bare(conn net.Conn) net.Conn {
 	if outer, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		return bare(outer.NetConn())
