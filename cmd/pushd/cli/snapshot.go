@@ -98,7 +98,7 @@ func mayReadRevocations(c *cli.Context, cl *client.Client) bool {
 		return false
 	})
 	if denied {
-		_, _ = fmt.Fprintln(c.App.ErrWriter, "pushctl: warning: revocations are not saved; that needs the admin permission on", protocol.RevocationsTopic)
+		warnf(c, "revocations are not saved; that needs the admin permission on %s", protocol.RevocationsTopic)
 	}
 	return !denied
 }
@@ -171,10 +171,10 @@ func restoreSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 func printRestore(c *cli.Context, p *printer, result client.RestoreReport, err error) error {
 	noteSnapshotExtras(c, "restored", result.Webhooks, result.Revocations, result.Consumers)
 	if result.DisabledWebhooks > 0 {
-		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: warning: %d webhooks are disabled; 'pushctl webhooks info ID' shows why\n", result.DisabledWebhooks)
+		warnf(c, "%d webhooks are disabled; 'pushctl webhooks info ID' shows why", result.DisabledWebhooks)
 	}
 	if result.Retimed > 0 {
-		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: warning: %d events got a new time, because their partitions had newer entries or the cluster's clock is behind; restore into a new cluster to keep all times\n", result.Retimed)
+		warnf(c, "%d events got a new time, because their partitions had newer entries or the cluster's clock is behind; restore into a new cluster to keep all times", result.Retimed)
 	}
 	if done := result.Restored + result.Known; err != nil && done > 0 {
 		return fmt.Errorf("%w\n%d events were restored; run the same command again to resume", err, done)
