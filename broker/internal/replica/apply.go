@@ -17,6 +17,8 @@ import (
 // Apply applies one log entry. It returns a list of [command.Result] for events, and an error or nil for other entries.
 // When the disk fails it does not return: the node must not go on.
 func (p *Replica) Apply(index uint64, entry []byte) any {
+	p.applying.Lock()
+	defer p.applying.Unlock()
 	c, err := command.Decode(entry, p.proposals)
 	if errors.Is(err, command.ErrNewer) {
 		panic(err) // a replica that left the entry out would differ from the others

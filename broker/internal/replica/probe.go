@@ -88,6 +88,8 @@ func (x Probe) EndSegment() { x.p.endActiveSegment() }
 // CutSegment writes the active segment as if it were full, and begins another.
 func (x Probe) CutSegment() error {
 	p := x.p
+	p.applying.Lock()
+	defer p.applying.Unlock()
 	if err := p.growing().Flush(); err != nil {
 		return err
 	}

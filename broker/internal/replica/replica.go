@@ -30,8 +30,8 @@ type Options struct {
 	Waker   Waker                        // nil wakes nobody
 }
 
-// Replica is one partition on this node: the state machine that applies the entries of a log. One goroutine, the apply
-// goroutine, calls Apply, Snapshot and Restore. Any goroutine may call the rest.
+// Replica is one partition on this node: the state machine that applies the entries of a log. Apply, Snapshot and
+// Restore run one at a time, and their caller is the apply goroutine. Any goroutine may call the rest.
 type Replica struct {
 	id        uint16
 	dir       string
@@ -53,6 +53,8 @@ type Replica struct {
 	// searching is held during a search of all topics, so that many readers who begin at the same time do not take the
 	// processors from everything else. It is taken before mu.
 	searching sync.Mutex
+
+	applying sync.Mutex // is held by the apply goroutine, and taken before the other locks
 
 	// These belong to the apply goroutine. They are used again for each entry, so that events cost no allocations.
 	proposals []command.Proposal

@@ -29,8 +29,10 @@ type Snapshot struct {
 	shareTo   string           // the directory of the child that starts from this snapshot; "" for a partition's own
 }
 
-// Snapshot captures the state. Only the apply goroutine calls it.
+// Snapshot captures the state.
 func (p *Replica) Snapshot() (*Snapshot, error) {
+	p.applying.Lock()
+	defer p.applying.Unlock()
 	p.policies.finish()
 	if s := p.growing(); s != nil {
 		if err := s.Flush(); err != nil {

@@ -23,6 +23,8 @@ func (p *Replica) SegmentPath(name string) string { return filepath.Join(p.dir, 
 // Restore replaces the state by a snapshot's. dir holds the segments, which are moved into place; it is "" if they are
 // in place.
 func (p *Replica) Restore(state io.Reader, dir string) error {
+	p.applying.Lock()
+	defer p.applying.Unlock()
 	b, err := io.ReadAll(bufio.NewReader(io.LimitReader(state, maxStateBytes)))
 	if err != nil {
 		return fmt.Errorf("read the snapshot: %w", err)
