@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -29,7 +30,9 @@ type deadLetters struct {
 	lastError string
 	at        time.Time
 	records   []*broker.Record
-	until     uint64 // of the reader when the batch was stored, which identifies a redelivery
+
+	series  string // names the reader's redelivery or replay; set by store
+	firstID string // of the first record's dead letter; set by store
 }
 
 // deadBatchOf returns an empty batch that cites the endpoint's current condition.
@@ -76,22 +79,15 @@ func (b *deadLetters) store() error {
 		return nil
 	}
 	d := b.reader.lead.d
-	d.mu.Lock()
-	b.until = b.reader.until
-	d.mu.Unlock()
-	list := make([]protocol.Publish, len(b.records))
-	for i, record := range b.records {
-		list[i].Event = b.letterOf(record)
-	}
 	ctx, cancel := context.WithTimeout(d.running, saveTimeout)
 	defer cancel()
-	results := d.broker.PublishBatch(ctx, list)
+	results := b.publish(ctx)
 	b.warnIfFull(ctx)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, r := range results {
 		if r.Err != nil {
-			return fmt.Errorf("publish to %s: %w", list[0].Event.Topic, r.Err)
+			return fmt.Errorf("publish to %s: %w", deadTopicOf(b.to.hook), r.Err)
 		}
 		if !r.Duplicate && b.reader.leases != nil {
 			d.counters.Consumers.Dead++
@@ -104,6 +100,40 @@ func (b *deadLetters) store() error {
 		d.warnOfRetention(b.reader.endpoint, b.records[0].Topic)
 	}
 	return nil
+}
+
+// publish returns one result per record. An earlier dead letter of an event must not stand in for that of a redelivery
+// or replay, because it may have been redelivered already.
+func (b *deadLetters) publish(ctx context.Context) []broker.Result {
+	n, d := b.reader, b.reader.lead.d
+	d.mu.Lock()
+	if b.series = "r" + strconv.FormatUint(n.epoch, 10); n.redelivery != nil {
+		b.series = strconv.FormatUint(n.until, 10)
+	}
+	d.mu.Unlock()
+	list := make([]protocol.Publish, len(b.records))
+	for i, record := range b.records {
+		var previous uint64
+		if n.redelivery != nil {
+			previous = record.Offset
+		}
+		list[i].Event = b.letterOf(record, previous)
+	}
+	results, repeated := d.broker.PublishBatch(ctx, list), false
+	for i, r := range results {
+		if r.Err == nil && r.Duplicate && n.epoch > 1 { // only a replay raises the epoch
+			list[i].Event, repeated = b.letterOf(b.records[i], r.Offset), true
+		}
+	}
+	if repeated {
+		for i, r := range d.broker.PublishBatch(ctx, list) { // the unchanged letters are deduplicated
+			if results[i].Duplicate {
+				results[i] = r
+			}
+		}
+	}
+	b.firstID = list[0].Event.ID
+	return results
 }
 
 // warnIfFull logs, once a minute, that the dead-letter topic has reached nine tenths of its count or size limit.
@@ -135,7 +165,7 @@ func (b *deadLetters) announce() {
 		return
 	}
 	first := b.reader.original(b.records[0])
-	b.reader.lead.d.notifyOnce(b.reader.endpoint, stateDead, b.to.hook.ID+"/"+b.letterOf(b.records[0]).ID, map[string]any{
+	b.reader.lead.d.notifyOnce(b.reader.endpoint, stateDead, b.to.hook.ID+"/"+b.firstID, map[string]any{
 		"topic": first.Topic, "offset": first.Offset, "event_id": first.ID, "reason": b.reason, "error": b.lastError, "count": len(b.records),
 	})
 }

@@ -32,12 +32,18 @@ func (d *Dispatcher) deadOwnerOf(topic string) *endpoint {
 	if id, ok := strings.CutPrefix(topic, deadTopic); ok {
 		return d.endpoints[id]
 	}
+	if name, ok := strings.CutPrefix(topic, protocol.ConsumerDeadPrefix); ok {
+		if w := d.node.Catalog().Consumer(name); w != nil {
+			return d.endpoints[w.ID]
+		}
+	}
 	return nil
 }
 
 // letterOf returns the dead letter of a record that the batch's reader has read. Its id is the webhook-id, so that a
-// retry is deduplicated. After a failed redelivery it must not be, so the id also names that redelivery.
-func (b *deadLetters) letterOf(stored *broker.Record) protocol.Event {
+// retry is deduplicated. If the event has a previous dead letter, given by its offset, the id also names the series of
+// attempts that has failed now.
+func (b *deadLetters) letterOf(stored *broker.Record, previous uint64) protocol.Event {
 	e := b.reader.original(stored).Event
 	list := []protocol.Header{
 		{Name: deadPrefix + "epoch", Value: strconv.FormatUint(e.Epoch, 10)},
@@ -50,9 +56,9 @@ func (b *deadLetters) letterOf(stored *broker.Record) protocol.Event {
 		{Name: deadPrefix + "topic", Value: e.Topic},
 	}
 	e.Topic, e.ID = deadTopicOf(b.to.hook), b.reader.messageID(stored)
-	if b.reader.redelivery != nil {
-		e.ID += "." + strconv.FormatUint(b.until, 10)
-		list = append(list, protocol.Header{Name: deadPrefix + "previous", Value: strconv.FormatUint(stored.Offset, 10)})
+	if previous != 0 {
+		e.ID += "." + b.series
+		list = append(list, protocol.Header{Name: deadPrefix + "previous", Value: strconv.FormatUint(previous, 10)})
 	}
 	size := 0
 	for _, h := range list {

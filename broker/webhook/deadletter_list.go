@@ -14,7 +14,7 @@ import (
 )
 
 // DeadLetters reads a page of a webhook's dead letters. Without a start, it begins with a gap for those that retention
-// has removed. An event whose redelivery has failed is listed once, by its oldest dead letter. Events whose topic is
+// has removed. An event that has failed again is listed once, by its oldest dead letter. Events whose topic is
 // not visible are omitted: the webhook may have had other topics or another owner.
 func (r Registry) DeadLetters(ctx context.Context, id, after string, limit int, visible func(topic string) bool) (b broker.Batch, err error) {
 	w, err := r.find(ctx, id)

@@ -123,6 +123,9 @@ func (d *Dispatcher) bury(n *reader, items []*item, reason, lastError string) er
 			records = make([]*broker.Record, len(items))
 		}
 		d.mu.Lock()
+		if err == nil {
+			batch.announce()
+		}
 		for i, record := range records {
 			switch it := items[i]; {
 			case n.ended:

@@ -206,6 +206,12 @@ func TestAConsumerGetsExpiredEventsBackAndLearnsOfRemovedDeadLetters(t *testing.
 		if got := listed.Items; err != nil || len(got) != 3 || got[0].Gap == nil {
 			t.Fatalf("got %+v, %v, want a gap and two dead letters", got, err)
 		}
+		reports := func(r *broker.Record) bool {
+			return r.Type == "pushd.consumer.gap" && strings.Contains(string(r.Data), protocol.ConsumerDeadPrefix+"jobs")
+		}
+		if !slices.ContainsFunc(w.read(consumerStateTopic), reports) {
+			t.Errorf("got no gap in %s", consumerStateTopic)
+		}
 		if _, err := w.edge.Redeliver(t.Context(), "jobs", ""); err != nil {
 			t.Fatal(err)
 		}
