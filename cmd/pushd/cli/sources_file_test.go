@@ -79,6 +79,9 @@ func TestErrorsAboutSourcesNameTheCauseButNoSecret(t *testing.T) {
 		with("header: X-Signature"):          "only to the schemes hmac and token",
 		with("scheme: hmac"):                 "header is missing",
 		with("keep_headers: [cookie]"):       "credentials",
+		with("keep_headers: [Pushd-Type]"):   "are ignored",
+		with("keep_headers: [CE-time]"):      "are ignored",
+		with("keep_headers: [If-Match]"):     "are ignored",
 
 		with("scheme: hmac, header: X, encoding: base32"):        "want hex or base64",
 		with("scheme: token, header: X, keep_headers: [x]"):      "keep_headers: Authorization",

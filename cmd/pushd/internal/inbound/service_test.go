@@ -47,7 +47,7 @@ func newFixture(t testing.TB, secrets ...string) *fixture {
 
 func (f *fixture) configure(t testing.TB, secrets ...string) {
 	list := []Source{
-		{Scheme: "github", KeepHeaders: []string{"X-Kept", "Ce-Time"}},
+		{Scheme: "github", KeepHeaders: []string{"X-Kept", "X-Long"}},
 		{Scheme: "stripe"},
 		{Scheme: "standard"},
 		{Scheme: "hmac", Header: "X-Signature", Prefix: "v=", Encoding: "base64", IDHeader: "X-Id", TypeHeader: "X-Type"},
@@ -155,7 +155,7 @@ func TestAVerifiedRequestIsAlwaysStored(t *testing.T) {
 		{"github", `{"action":`, asJSON + event, " issues application/octet-stream []"},
 		{"github", "", "Content-Type: " + long + long, "  application/octet-stream []"},
 		{"github", "", "X-GitHub-Delivery: " + long, fmt.Sprintf("github/%x   []", sha256.Sum256([]byte(long)))},
-		{"github", "", "X-Kept: a\nX-Kept: b\nCe-Time: never\nX-Other: c\nPushd-Header-D: d\nPushd-Event-Id: e\nIf-Match: 7\nTraceparent: f", "   [{x-kept a, b}]"},
+		{"github", "", "X-Kept: a\nX-Kept: b\nX-Long: " + strings.Repeat("x", protocol.MaxHeaderBytes) + "\nCe-Time: never\nX-Other: c\nPushd-Header-D: d\nPushd-Event-Id: e\nIf-Match: 7\nTraceparent: f", "   [{x-kept a, b}]"},
 		{"github", "", "X-Kept: \xff", "   []"},
 		{"stripe", `{"id":"evt","type":"invoice.paid"}`, "", "stripe/evt invoice.paid  []"},
 		{"stripe", `{"id":{},"type":"pushd.end"}`, "", "   []"},

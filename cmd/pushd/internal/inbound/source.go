@@ -33,6 +33,8 @@ type Source struct {
 var (
 	sourceName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 	headerName = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}$") // RFC 9110 §5.1
+
+	publishHeader = regexp.MustCompile(`(?i)^(pushd-|ce-|if-match$)`) // has a meaning in a publish request
 )
 
 // Check reports the first problem of a source. Errors never quote a value, because a misplaced one may be a secret.
@@ -120,6 +122,8 @@ func (s *Source) checkHeaders() error {
 			return errors.New(field + ": want the name of a header, such as X-Request-Id")
 		case slices.Contains(credentials, strings.ToLower(name)):
 			return errors.New(field + ": Authorization, Cookie and the token's header are credentials, and cannot be stored")
+		case i >= 2 && publishHeader.MatchString(name):
+			return errors.New(field + ": Pushd-*, ce-* and If-Match are ignored, so that a provider cannot set an event's attributes")
 		}
 	}
 	return nil
