@@ -207,7 +207,8 @@ func (s *workerSite) testWebhookRedelivery(t *testing.T) {
 	s.await(t, s.acme, letters, `"x"`)
 	fixed.Store(true)
 	s.want(t, 404, s.other, "POST "+letters+"/redeliver")
-	s.want(t, 403, s.token(t, "acme", "$webhooks=own", "acme.**=sub"), "POST "+letters+`/redeliver {"after":"latest"}`)
+	denied := s.want(t, 403, s.token(t, "acme", "$webhooks=own", "acme.**=sub"), "POST "+letters+`/redeliver {"after":"latest"}`)
+	wantOccurrences(t, denied, "after=latest", 0) // that advice cannot help here
 	s.want(t, 202, s.acme, "POST "+letters+"/redeliver")
 	if got := to.wait("the redelivery", atLeast(2)); got[1].body != "x" || got[1].header.Get("webhook-id") != got[0].header.Get("webhook-id") {
 		t.Errorf("got %+v, want the event twice with one webhook-id", got)

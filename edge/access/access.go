@@ -21,6 +21,11 @@ type salted interface {
 // events need the right sub, older ones hist. To continue with a cursor that was issued
 // for the same topic, sub is enough. live is true for readers that wait for new events.
 func (a Rights) CheckRead(p *auth.Principal, q *query.Query, unset wire.StartKind, live bool) error {
+	return a.checkRead(p, q, unset, live, "; without it, begin at after=latest, or at your own cursor for these topics")
+}
+
+// checkRead is CheckRead with the advice for a client that lacks hist.
+func (a Rights) checkRead(p *auth.Principal, q *query.Query, unset wire.StartKind, live bool, advice string) error {
 	if p == nil {
 		return nil
 	}
@@ -37,7 +42,7 @@ func (a Rights) CheckRead(p *auth.Principal, q *query.Query, unset wire.StartKin
 			return protocol.NoLeader.Errorf("this node has not joined its cluster yet, so it cannot verify the cursor; retry, or use another node")
 		case past && has&auth.History == 0:
 			e := p.Denied(auth.History, s.String())
-			e.Detail += "; without it, begin at after=latest, or at your own cursor for these topics"
+			e.Detail += advice
 			return e
 		case q.Attendee != nil && has&auth.Presence == 0:
 			return p.Denied(auth.Presence, s.String())
@@ -65,5 +70,5 @@ func (a Rights) CheckSend(p *auth.Principal, topics []string, after string) erro
 	if q.Start, err = wire.ParseStart(after, time.Now()); err != nil {
 		return err
 	}
-	return a.CheckRead(p, &q, wire.StartLatest, true)
+	return a.checkRead(p, &q, wire.StartLatest, true, "; this request gives access to past events")
 }
