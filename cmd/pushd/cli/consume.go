@@ -94,6 +94,8 @@ func checkConsume(c *cli.Context) error {
 		return &usage{"name the consumer; 'pushctl consumers ls' lists them", helpFor(c)}
 	case c.Int("concurrency") < 1:
 		return &usage{"--concurrency must be at least 1", helpFor(c)}
+	case c.Int("count") < 0:
+		return &usage{"--count must not be negative", helpFor(c)}
 	case c.Args().Len() > 1:
 		if _, err := exec.LookPath(c.Args().Get(1)); err != nil {
 			return &usage{err.Error(), helpFor(c)}

@@ -51,6 +51,9 @@ func addConsumer(c *cli.Context, cl *client.Client, p *printer) error {
 	if c.Args().Len() < 2 {
 		return &usage{"name the consumer and at least one topic or pattern, such as billing 'orders.**'", helpFor(c)}
 	}
+	if c.IsSet("max-attempts") && c.Int("max-attempts") < 1 {
+		return &usage{"--max-attempts must be at least 1", helpFor(c)}
+	}
 	if err := protocol.CheckConsumerName(c.Args().First()); err != nil {
 		return err
 	}
