@@ -202,7 +202,7 @@ func (c *cluster) start(id string) *testNode {
 }
 
 // hang is the longest time that a test waits for something. It is long, since the machine may be busy.
-const hang = 2 * time.Minute
+const hang = 45 * time.Second
 
 func (c *cluster) deadline() <-chan time.Time { return time.After(hang) }
 

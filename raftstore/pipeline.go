@@ -56,8 +56,42 @@ func (p *groupTransport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAd
 	}, nil
 }
 
-// AppendEntries sends an append when there is room in the window.
+// AppendEntries sends an append and, if it is full, the rest of the log. hashicorp/raft sends only one append for all
+// entries that arrived while it was waiting, and each further one after CommitTimeout. It continues after the entries
+// that q has on return.
 func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if len(q.Entries) < maxAppendEntries {
+		return p.appendOne(q, a)
+	}
+	last := p.transport.replica.LastIndex() // later entries cause another call
+	for {
+		f, err := p.appendOne(new(*q), new(raft.AppendEntriesResponse))
+		if err != nil || !p.advance(q, last) {
+			return f, err
+		}
+	}
+}
+
+// advance turns q into the append that follows it, up to the index last. It returns false if there is none.
+func (p *pipeline) advance(q *raft.AppendEntriesRequest, last uint64) bool {
+	g, previous := p.transport.replica, q.Entries[len(q.Entries)-1]
+	var entries []*raft.Log
+	for index := previous.Index + 1; index <= min(last, previous.Index+maxAppendEntries); index++ {
+		entries = append(entries, new(raft.Log))
+		if g.log.GetLog(index, entries[len(entries)-1]) != nil {
+			return false
+		}
+	}
+	committed := g.raft.CommitIndex()
+	if len(entries) == 0 || g.Term() != q.Term { // a later leader may have replaced the entries
+		return false
+	}
+	q.PrevLogEntry, q.PrevLogTerm, q.Entries, q.LeaderCommitIndex = previous.Index, previous.Term, entries, committed
+	return true
+}
+
+// appendOne sends an append when there is room in the window.
+func (p *pipeline) appendOne(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if p.isClosed() {
 		return nil, errPipelineClosed
 	}

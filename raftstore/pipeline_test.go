@@ -32,3 +32,24 @@ func TestOnlyEmptyAppendsBehindAnUnansweredOneArePaced(t *testing.T) {
 		})
 	}
 }
+
+// Nothing is proposed after the stall, and the leader's next append of its own accord is an hour away.
+func TestAFollowerThatStalledDuringABurstCatchesUpAtOnce(t *testing.T) {
+	t.Parallel()
+	const burst = pipelineWindow + 8*maxAppendEntries
+	c := newCluster(t, 3, func(o *Options) { o.CommitTimeout = time.Hour })
+	c.openAll(1)
+	for i := range 3 { // the pipelines open
+		c.propose(1, "warm")
+		for _, n := range c.nodes {
+			n.machines[1].wait(t, 1+i)
+		}
+	}
+	slow := c.otherThan(c.leader(1))
+	c.silence(slow)
+	for range burst {
+		c.propose(1, "x")
+	}
+	c.unsilence()
+	c.nodes[slow].machines[1].wait(t, 3+burst)
+}
