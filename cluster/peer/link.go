@@ -172,7 +172,9 @@ func (l *Link) dialIn(ctx context.Context, nodeID string, kind Kind, version uin
 		return nil, false, fmt.Errorf("%w: %w: the address of node %s is not known", ErrUnreachable, ErrGone, nodeID)
 	}
 	conn, indirect, err = l.reach(ctx, nodeID, addr)
-	if err != nil {
+	if err != nil && addr == "" { // the address comes with gossip
+		return nil, false, fmt.Errorf("%w: node %s has not been seen since this node started", ErrUnreachable, nodeID)
+	} else if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	var detour *relayed

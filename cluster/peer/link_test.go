@@ -479,3 +479,11 @@ func BenchmarkStream(b *testing.B) {
 		b.Fatal(err)
 	}
 }
+
+func TestANodeWithoutAnAddressIsReportedAsUnseen(t *testing.T) {
+	a := NewLink(LinkOptions{Self: "a", Listener: listenLoopback(t), Resolve: func(string) (string, bool) { return "", true }})
+	defer a.Close()
+	if _, err := a.Dial(t.Context(), "b", KindRaft); !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "node b has not been seen") {
+		t.Errorf("got %v, want that b is unreachable because it has not been seen", err)
+	}
+}
