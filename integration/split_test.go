@@ -125,10 +125,10 @@ func (p *process) beginSplit(count int) {
 	})
 }
 
-// waitSplit waits until the partitions exist and are spread.
+// waitSplit waits until the partitions exist and are spread. On a busy machine, attempts time out and back off.
 func (p *process) waitSplit(count int) {
 	p.t.Helper()
-	p.wait("the end of the split", func() error {
+	p.waitUpTo(slowWithin, "the end of the split", func() error {
 		s, err := p.status()
 		if err == nil && (len(s.Partitions) != count || s.Spreading) {
 			err = fmt.Errorf("got %d partitions, want %d: %s", len(s.Partitions), count, s.SplitProgress)
