@@ -48,7 +48,7 @@ GOTEST = $(GO) run gotest.tools/gotestsum --format standard-quiet --format-hide-
 # The slowest come first, so that they do not finish alone.
 PACKAGES = ./edge ./cmd/pushd/node $$($(GO) list ./... | grep -v /integration$$)
 
-.PHONY: run example build install release check test test-processes test-packages race apidiff lint-js journeys vet deps bench growth scale compare fleet fuzz chaos teeth soak
+.PHONY: run example build install release check test test-processes test-packages race race-compile apidiff lint-js journeys vet deps bench growth scale compare fleet fuzz chaos teeth soak
 
 run: build
 	./bin/pushctl dev
@@ -90,9 +90,9 @@ check:
 	$(GO) test -short -p 4 ./...
 
 # What computes is nice to the real processes, which have to answer in time. Compilers and linters trade memory for CPU.
-test: export GOGC = 400
+build test: export GOGC = 400
 test: build
-	@$(MAKE) --no-print-directory -j test-processes test-packages vet apidiff
+	@$(MAKE) --no-print-directory -j test-processes test-packages vet apidiff race-compile
 	@$(MAKE) --no-print-directory race
 
 test-processes:
@@ -104,8 +104,14 @@ test-packages:
 # These check sizes and costs with much data, which is slow under the race detector. test-packages runs them.
 BULK_TESTS = TopicWithOneEventTakes|LastEventsAreExactForAny|EveryPageEqualsAPlainScan|AHostileAnswer|ProgressCostsLess|AnOutageCostsProbes|AnswersThatNobodyReads|EverySettingWithASecret|UnderAMemoryCap
 
+HAS_CC = command -v "$$($(GO) env CC | cut -d' ' -f1)" >/dev/null
+
+# Uses the time in which the other tests wait.
+race-compile:
+	@if $(HAS_CC); then CGO_ENABLED=1 nice -n 19 $(GO) list -race -export -deps -test $(PACKAGES) >/dev/null; fi
+
 race:
-	@if command -v "$$($(GO) env CC | cut -d' ' -f1)" >/dev/null; then CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 PUSHD_ROUNDS=1 $(GOTEST) -race -short -p 3 -skip '$(BULK_TESTS)' $(PACKAGES); \
+	@if $(HAS_CC); then CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 PUSHD_ROUNDS=1 $(GOTEST) -race -short -p 3 -skip '$(BULK_TESTS)' $(PACKAGES); \
 	else echo "race detector skipped: it needs a C compiler (make deps installs one)"; test -z "$$CI"; fi
 
 # Compares the exported API with that of each release that has an api.gz.
@@ -125,6 +131,9 @@ lint-js:
 journeys:
 	PUSHD_JOURNEYS=all $(GO) test -count=1 -run 'Journey' -v ./integration
 
+# go vet compiles these, but needs no optimized code.
+PEER_MODULES = nats-io centrifugal redis maypok86
+
 vet:
 	@test -z "$$($(GOFUMPT) -l .)" || { echo "gofumpt would change:"; $(GOFUMPT) -l .; exit 1; }
 	$(GO) vet ./...
@@ -132,7 +141,7 @@ vet:
 	nice -n 5 $(STATICCHECK) ./...
 	@test -z "$$(nice -n 5 $(DEADCODE) -test ./...)" || { echo "dead code:"; $(DEADCODE) -test ./...; exit 1; }
 	$(GO) mod tidy -diff
-	cd integration/peers && $(GO) vet ./...
+	cd integration/peers && $(GO) vet $(foreach p,$(PEER_MODULES),'-gcflags=github.com/$p/...=-N -l -dwarf=false') ./...
 
 deps:
 	@missing=; for t in $(TOOLS); do command -v $${t%%:*} >/dev/null || missing="$$missing $${t#*:}"; done; \

@@ -145,6 +145,8 @@ func TestNoLossIsSilentAcrossSplitsDeletionsAndCompaction(t *testing.T) {
 	seeds := uint64(8)
 	if os.Getenv("PUSHD_CHAOS") == "long" {
 		seeds = 200
+	} else if testing.Short() {
+		seeds = 2
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -49,6 +50,8 @@ func run(m *testing.M) int {
 	flag.Parse()
 	if longChaos() || flag.Lookup("test.bench").Value.String() != "" {
 		readyWithin, httpClient.Timeout = slowWithin, slowWithin
+	} else {
+		debug.SetGCPercent(400) // the clients of a short run keep little, and allocate quickly
 	}
 	if binary = os.Getenv(binaryVariable); binary != "" || testing.Short() {
 		return m.Run()
@@ -296,9 +299,7 @@ func (p *process) wait(what string, ask func() error) {
 func (p *process) waitUpTo(limit time.Duration, what string, ask func() error) {
 	p.t.Helper()
 	deadline := time.Now().Add(limit)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for pause := 10 * time.Millisecond; ; pause = min(pause*5/4, 50*time.Millisecond) { // asking costs the nodes CPU
 		err := ask()
 		if err == nil {
 			return
@@ -307,7 +308,7 @@ func (p *process) waitUpTo(limit time.Duration, what string, ask func() error) {
 			p.t.Fatalf("%s: waiting for %s: %v\n%s", p.name, what, err, p.stderr)
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(pause):
 		case <-p.exited:
 			p.t.Fatalf("%s ended while the test waited for %s:\n%s", p.name, what, p.stderr)
 		}
