@@ -27,7 +27,8 @@ PREFIX   ?= /usr/local
 # Without libc, so that the program runs anywhere. The tests run what is shipped.
 export CGO_ENABLED ?= 0
 # As in a release, which has no debug information, so that every build shares one cache.
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+# go runs a compiler per core, and each takes less CPU on one thread and without garbage collection.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB'
 
 # The tools of go.mod. go tool would ignore GOFLAGS, and compile the standard library a second time.
 GOFUMPT     = $(GO) run mvdan.cc/gofumpt
@@ -89,8 +90,8 @@ check:
 	@test -z "$$($(GOFUMPT) -l .)" || { echo "gofumpt would change:"; $(GOFUMPT) -l .; exit 1; }
 	$(GO) test -short -p 4 ./...
 
-# What computes is nice to the real processes, which have to answer in time. Compilers and linters trade memory for CPU.
-build test: export GOGC = 400
+# What computes is nice to the real processes, which have to answer in time. Linters trade memory for CPU.
+test: export GOGC = 400
 test: build
 	@$(MAKE) --no-print-directory -j test-processes test-packages vet apidiff race-compile
 	@$(MAKE) --no-print-directory race
