@@ -53,6 +53,7 @@ type Auth struct {
 
 	secrets, public, issued, server keySource
 	api                             atomic.Pointer[apiKeys]
+	reloading                       sync.Mutex // serializes LookAtFiles
 
 	policy  policy
 	guest   *Principal // nil: no topic is public
@@ -153,6 +154,8 @@ func repeat(ctx context.Context, do func()) {
 
 // LookAtFiles reloads the key files that have changed.
 func (a *Auth) LookAtFiles() {
+	a.reloading.Lock()
+	defer a.reloading.Unlock()
 	changed := false
 	for _, s := range a.files() {
 		changed = s.look(a.log) || changed
