@@ -11,6 +11,13 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
+// awaitRoomInTheMinute waits for the next minute if this one ends soon, because failed logins are counted per minute.
+func awaitRoomInTheMinute() {
+	if left := time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)); left < 15*time.Second {
+		time.Sleep(left)
+	}
+}
+
 func TestInvalidTokensOfAnAddressAreLimited(t *testing.T) {
 	key, line, err := auth.NewAPIKey("billing", mayAll, nil)
 	if err != nil {
@@ -21,14 +28,12 @@ func TestInvalidTokensOfAnAddressAreLimited(t *testing.T) {
 	ask := func(path, credential, from string) answer {
 		return s.get(path, append(bearer(credential), "X-Forwarded-For", from)...)
 	}
-	const read, call = "/v1/topics/a/events", "/v1/topics?limit=1"                  // by a loop, and by a handler
-	for minute := (time.Time{}); !minute.Equal(time.Now().Truncate(time.Minute)); { // again if a minute ended meanwhile
-		minute = time.Now().Truncate(time.Minute)
-		ask(read, known, "192.0.2.1").want(200)
-		ask(read, token(t, jwt.MapClaims{"exp": in(-60)}), "192.0.2.1").wantProblem(protocol.TokenExpired)
-		ask(read, fresh+"x", "192.0.2.1")
-		ask(call, "pk_x", "192.0.2.1")
-	}
+	const read, call = "/v1/topics/a/events", "/v1/topics?limit=1" // by a loop, and by a handler
+	awaitRoomInTheMinute()
+	ask(read, known, "192.0.2.1").want(200)
+	ask(read, token(t, jwt.MapClaims{"exp": in(-60)}), "192.0.2.1").wantProblem(protocol.TokenExpired)
+	ask(read, fresh+"x", "192.0.2.1")
+	ask(call, "pk_x", "192.0.2.1")
 	for _, path := range []string{read, call} {
 		for _, credential := range []string{fresh, fresh + "y", "pk_y"} {
 			if a := ask(path, credential, "192.0.2.1").wantProblem(protocol.TooManyRequests); a.Header.Get("Retry-After") == "" {
@@ -44,12 +49,10 @@ func TestInvalidTokensOfAnAddressAreLimited(t *testing.T) {
 func TestARefreshCountsAsALogin(t *testing.T) {
 	s := newGuarded(t, "", func(o *Options) { o.Limits.FailedLogins = 2 })
 	c := s.dialAs("/v1/events", token(t, ann(mayAll)), wire.SubprotocolJSON)
-	for minute := (time.Time{}); !minute.Equal(time.Now().Truncate(time.Minute)); { // again if a minute ended meanwhile
-		minute = time.Now().Truncate(time.Minute)
-		for range 2 {
-			c.send(`{"id":1,"refresh":{"token":"pk_x"}}`)
-			c.push()
-		}
+	awaitRoomInTheMinute()
+	for range 2 {
+		c.send(`{"id":1,"refresh":{"token":"pk_x"}}`)
+		c.push()
 	}
 	c.send(`{"id":1,"refresh":{"token":"pk_x"}}`)
 	c.wantError(protocol.TooManyRequests)
