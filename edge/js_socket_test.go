@@ -47,8 +47,12 @@ await live.want(...range(61));
 assert.equal(posts.length, 0);
 
 const kinds = [{ ack: "none" }, {}, { ack: "none" }, { ack: "none" }, {}, {}];
-await Promise.all(range(60).map((i) => c.publish("live", i % 7 ? i : new Blob([i], { type: "application/json" }), kinds[i % 6])));
-await live.want(...range(60));
+const mixed = [];
+await watch(c, "mixed", { onEvent: (e) => mixed.push(e.data) });
+await Promise.all(range(60).map((i) => c.publish("mixed", i % 7 ? i : new Blob([i], { type: "application/json" }), kinds[i % 6])));
+await until(() => mixed.length >= 60);
+const byKind = (list) => ["none", undefined].map((ack) => list.filter((i) => kinds[i % 6].ack === ack)); // the kinds have no order between them
+assert.deepEqual(byKind(mixed), byKind(range(60)));
 
 const calls = [["text ☀"], ["\ud800"], [""], [undefined], [null], [{ a: "<\n>" }], [Uint8Array.of(0, 255)], ["a,b", { contentType: "text/csv" }],
   ["{ broken", { contentType: "application/json" }], [1, { headers: { Region: "Zürich" }, type: 7 }], [1, { type: "" }], [2, { id: "twice" }], [3, { id: "twice" }],
