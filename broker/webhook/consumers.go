@@ -47,7 +47,7 @@ func (c Consumers) find(ctx context.Context, name string) (*catalog.Webhook, err
 	if w := c.d.node.NewestCatalog(ctx).Consumer(name); w != nil {
 		return w, nil
 	}
-	if err := c.d.confirmer.confirm(ctx, time.Now().Add(-confirmedFor)); err != nil { // workers stop at a 404
+	if err := c.d.confirmer.confirm(ctx, time.Now()); err != nil { // workers stop at a 404, so it must not be stale
 		return nil, protocol.NoLeader.Errorf("this node cannot confirm with a quorum that its consumers are current; retry, or use another node")
 	}
 	if w := c.d.node.Catalog().Consumer(name); w != nil {

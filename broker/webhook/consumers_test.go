@@ -1,6 +1,8 @@
 package webhook
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -188,5 +190,27 @@ func TestALeaderThatCannotCommitStoresNoDeadLetter(t *testing.T) {
 		w.logs[0].refuse.Store(0)
 		time.Sleep(2 * readRetry)
 		w.wantDead(1)
+	})
+}
+
+func TestANodeThatMissedACreationDoesNotDenyTheConsumer(t *testing.T) {
+	testWorkers(t, 1, protocol.ConsumerSpec{}, func(t *testing.T, w *workers) {
+		var cutOff atomic.Bool
+		n := w.start(Options{Self: "behind", Call: w.call, CatchUp: func(context.Context) error {
+			if cutOff.Load() {
+				return errors.New("no quorum")
+			}
+			return nil
+		}})
+		n.leads.Store(false)
+		w.byID.Store("behind", ConsumersOf(n.d))
+		if _, err := ConsumersOf(n.d).Lookup(t.Context(), "new"); protocol.CodeOf(err) != protocol.NoSuchConsumer {
+			t.Fatalf("got %v before the creation, want no_such_consumer", err)
+		}
+		cutOff.Store(true)
+		time.Sleep(time.Millisecond)
+		if _, err := ConsumersOf(n.d).Lookup(t.Context(), "new"); protocol.CodeOf(err) != protocol.NoLeader {
+			t.Errorf("got %v, want no_leader: another node may have created it since", err)
+		}
 	})
 }
