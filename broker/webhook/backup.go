@@ -16,7 +16,11 @@ var validID = regexp.MustCompile(`^wh_[a-z0-9]{1,64}$`)
 
 // Export returns a page of webhooks for a backup. Without secrets, header values are empty.
 func (r Registry) Export(ctx context.Context, q protocol.WebhookQuery, secrets bool) (list protocol.WebhookBackupList, err error) {
-	_, webhooks := r.node.NewestCatalog(ctx).SplitWebhooks()
+	current, err := r.current(ctx)
+	if err != nil {
+		return list, err
+	}
+	_, webhooks := current.SplitWebhooks()
 	list.Webhooks, list.Next, err = mapPage(webhooks, q, func(w *catalog.Webhook) (b protocol.WebhookBackup, err error) {
 		b = protocol.WebhookBackup{ID: w.ID, Created: w.Created, Spec: w.Spec, Verified: w.Verified, Paused: w.Paused, Disabled: w.Disabled, MaxRate: w.MaxRate}
 		if b.ResumeAt, err = r.oldestUndelivered(ctx, w); err != nil {
@@ -69,6 +73,8 @@ func (r Registry) exportSecrets(ctx context.Context, w *catalog.Webhook, b *prot
 func (r Registry) Import(ctx context.Context, b protocol.WebhookBackup) (protocol.Webhook, error) {
 	if w, err := r.find(ctx, b.ID); err == nil {
 		return describe(w), nil
+	} else if protocol.CodeOf(err) != protocol.NoSuchWebhook {
+		return protocol.Webhook{}, err
 	}
 	if err := r.checkBackup(&b); err != nil {
 		return protocol.Webhook{}, err

@@ -10,6 +10,17 @@ import (
 	"github.com/pushd/pushd/broker/catalog"
 )
 
+// current returns the catalog from which requests are served, or an error if this node may have missed a change.
+func (d *Dispatcher) current(ctx context.Context) (*catalog.Catalog, error) {
+	if d.options.RequireCurrent == nil {
+		return d.node.NewestCatalog(ctx), nil
+	}
+	if err := d.options.RequireCurrent(ctx, "webhooks and consumers"); err != nil {
+		return nil, err
+	}
+	return d.node.Catalog(), nil
+}
+
 // confirmer makes sure that the dispatcher's catalog is current before events are skipped or dead-lettered by it. A
 // confirmation costs a write to the catalog's log, so concurrent callers share one.
 type confirmer struct {

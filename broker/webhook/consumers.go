@@ -41,19 +41,19 @@ func (c Consumers) find(ctx context.Context, name string) (*catalog.Webhook, err
 	if w := c.d.node.Catalog().Consumer(name); w != nil {
 		return w, nil
 	}
-	if err := c.supported(); err != nil {
+	return c.findCurrent(ctx, name)
+}
+
+// findCurrent returns a consumer from a current catalog. Workers stop at a 404, so it must not be stale.
+func (c Consumers) findCurrent(ctx context.Context, name string) (*catalog.Webhook, error) {
+	current, err := c.d.current(ctx)
+	if err != nil {
 		return nil, err
 	}
-	if w := c.d.node.NewestCatalog(ctx).Consumer(name); w != nil {
+	if w := current.Consumer(name); w != nil {
 		return w, nil
 	}
-	if err := c.d.confirmer.confirm(ctx, time.Now()); err != nil { // workers stop at a 404, so it must not be stale
-		return nil, protocol.NoLeader.Errorf("this node cannot confirm with a quorum that its consumers are current; retry, or use another node")
-	}
-	if w := c.d.node.Catalog().Consumer(name); w != nil {
-		return w, nil
-	}
-	return nil, errNoSuchConsumer(name)
+	return nil, cmp.Or(c.supported(), errNoSuchConsumer(name))
 }
 
 func errNoSuchConsumer(name string) error {
@@ -128,8 +128,8 @@ func (c Consumers) Put(ctx context.Context, name string, spec protocol.ConsumerS
 // create stores a consumer unless its name exists. If fresh is set, it removes the dead letters of an earlier one.
 func (c Consumers) create(ctx context.Context, w *catalog.Webhook, after string, fresh bool) (created bool, err error) {
 	d, name := c.d, w.Pull.Name
-	if d.node.NewestCatalog(ctx).Consumer(name) != nil {
-		return false, nil
+	if _, err := c.findCurrent(ctx, name); protocol.CodeOf(err) != protocol.NoSuchConsumer {
+		return false, err
 	}
 	if err := d.broker.CheckStart(w.Spec.Topics, after); err != nil {
 		return false, err
@@ -209,7 +209,7 @@ func (c Consumers) spread(ctx context.Context, id string, revision uint64) {
 
 // Delete removes a consumer with its progress, leases and dead letters.
 func (c Consumers) Delete(ctx context.Context, name string) error {
-	w, err := c.findNewest(ctx, name)
+	w, err := c.findCurrent(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -222,11 +222,6 @@ func (c Consumers) Delete(ctx context.Context, name string) error {
 		}
 	}
 	return nil
-}
-
-func (c Consumers) findNewest(ctx context.Context, name string) (*catalog.Webhook, error) {
-	c.d.node.NewestCatalog(ctx)
-	return c.find(ctx, name)
 }
 
 func (c Consumers) deleteDeadLetters(ctx context.Context, w *catalog.Webhook) error {
@@ -251,7 +246,7 @@ func (c Consumers) Redeliver(ctx context.Context, name, after string) (protocol.
 }
 
 func (c Consumers) actAndGet(ctx context.Context, name string, operation func(ctx context.Context, id string) error) (protocol.Consumer, error) {
-	w, err := c.findNewest(ctx, name)
+	w, err := c.findCurrent(ctx, name)
 	if err == nil {
 		err = c.act(ctx, w, func(ctx context.Context) error { return operation(ctx, w.ID) })
 	}

@@ -22,7 +22,7 @@ func describeConsumer(w *catalog.Webhook) protocol.Consumer {
 
 // Get describes a consumer from the replicated state of its partitions.
 func (c Consumers) Get(ctx context.Context, name string) (protocol.Consumer, error) {
-	w, err := c.findNewest(ctx, name)
+	w, err := c.findCurrent(ctx, name)
 	if err != nil {
 		return protocol.Consumer{}, err
 	}
@@ -78,14 +78,18 @@ func (c Consumers) List(ctx context.Context, after string, limit int) (list prot
 	if err := c.supported(); err != nil {
 		return list, err
 	}
-	list.Consumers, list.Next, err = consumerPage(c.d.node.NewestCatalog(ctx), after, limit, func(w *catalog.Webhook) (protocol.Consumer, error) {
+	list.Consumers, list.Next, err = consumerPage(ctx, c.d, after, limit, func(w *catalog.Webhook) (protocol.Consumer, error) {
 		return c.inspect(ctx, w)
 	})
 	return list, err
 }
 
 // consumerPage is mapPage for consumers, with names in place of ids.
-func consumerPage[T any](c *catalog.Catalog, after string, limit int, convert func(*catalog.Webhook) (T, error)) (list []T, next string, err error) {
+func consumerPage[T any](ctx context.Context, d *Dispatcher, after string, limit int, convert func(*catalog.Webhook) (T, error)) (list []T, next string, err error) {
+	c, err := d.current(ctx)
+	if err != nil {
+		return nil, "", err
+	}
 	consumers, _ := c.SplitWebhooks()
 	list, next, err = mapPage(consumers, protocol.WebhookQuery{After: catalog.ConsumerID(after, "~"), Limit: limit}, convert)
 	if next != "" {
@@ -96,7 +100,7 @@ func consumerPage[T any](c *catalog.Catalog, after string, limit int, convert fu
 
 // Export returns a page of consumers for a backup. Leases and attempts are not part of it.
 func (c Consumers) Export(ctx context.Context, after string, limit int) (list protocol.ConsumerBackupList, err error) {
-	list.Consumers, list.Next, err = consumerPage(c.d.node.NewestCatalog(ctx), after, limit, func(w *catalog.Webhook) (protocol.ConsumerBackup, error) {
+	list.Consumers, list.Next, err = consumerPage(ctx, c.d, after, limit, func(w *catalog.Webhook) (protocol.ConsumerBackup, error) {
 		oldest, err := Registry{c.d}.oldestUndelivered(ctx, w)
 		return protocol.ConsumerBackup{Name: w.Pull.Name, Created: w.Created, Spec: specOf(w), ResumeAt: oldest}, err
 	})

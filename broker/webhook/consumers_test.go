@@ -2,13 +2,13 @@ package webhook
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -196,11 +196,8 @@ func TestALeaderThatCannotCommitStoresNoDeadLetter(t *testing.T) {
 func TestANodeThatMissedACreationDoesNotDenyTheConsumer(t *testing.T) {
 	testWorkers(t, 1, protocol.ConsumerSpec{}, func(t *testing.T, w *workers) {
 		var cutOff atomic.Bool
-		n := w.start(Options{Self: "behind", Call: w.call, CatchUp: func(context.Context) error {
-			if cutOff.Load() {
-				return errors.New("no quorum")
-			}
-			return nil
+		n := w.start(Options{Self: "behind", Call: w.call, RequireCurrent: func(ctx context.Context, what string) error {
+			return broker.RequireCurrent(ctx, !cutOff.Load(), what)
 		}})
 		n.leads.Store(false)
 		w.byID.Store("behind", ConsumersOf(n.d))
@@ -208,7 +205,6 @@ func TestANodeThatMissedACreationDoesNotDenyTheConsumer(t *testing.T) {
 			t.Fatalf("got %v before the creation, want no_such_consumer", err)
 		}
 		cutOff.Store(true)
-		time.Sleep(time.Millisecond)
 		if _, err := ConsumersOf(n.d).Lookup(t.Context(), "new"); protocol.CodeOf(err) != protocol.NoLeader {
 			t.Errorf("got %v, want no_leader: another node may have created it since", err)
 		}

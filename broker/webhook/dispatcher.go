@@ -52,6 +52,9 @@ type Options struct {
 
 	// CatchUp returns nil once Node.Catalog has every change acknowledged before the call. nil: it always has.
 	CatchUp func(ctx context.Context) error
+	// RequireCurrent returns nil if a request may be served from Node.Catalog, and otherwise the request's error, in which
+	// what names the state. Unlike CatchUp, it should write nothing. nil: always, after Node.NewestCatalog.
+	RequireCurrent func(ctx context.Context, what string) error
 	// Protocol returns the peer protocol version that all nodes speak. nil: that of this build.
 	Protocol func() uint8
 	// Upgraded reports whether every node supports type patterns, the verify field and concurrent replays. nil: by Protocol.

@@ -28,7 +28,11 @@ func (d *Dispatcher) CreateOnce(ctx context.Context, idempotencyKey string, spec
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte("pushd webhook id " + idempotencyKey))
 	id := idPrefix + strings.ToLower(base32.StdEncoding.EncodeToString(mac.Sum(nil))[:idLength])
-	w := d.node.NewestCatalog(ctx).Webhook(id)
+	current, err := d.current(ctx)
+	if err != nil {
+		return protocol.Webhook{}, err
+	}
+	w := current.Webhook(id)
 	if w == nil {
 		created, err := d.register(ctx, id, spec)
 		if protocol.CodeOf(err) != protocol.Conflict {

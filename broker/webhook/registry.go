@@ -19,7 +19,10 @@ type Registry struct{ *Dispatcher }
 // is set, a webhook of anyone else gets the same error as one that does not exist.
 func (r Registry) Lookup(ctx context.Context, id, owner string) (spec protocol.WebhookSpec, verified bool, err error) {
 	w, err := r.find(ctx, id)
-	if err != nil || owner != "" && w.Spec.Owner != owner {
+	if err != nil {
+		return spec, false, err
+	}
+	if owner != "" && w.Spec.Owner != owner {
 		return spec, false, errNoSuchWebhook(id)
 	}
 	return w.Spec, w.Verified, nil
@@ -27,7 +30,11 @@ func (r Registry) Lookup(ctx context.Context, id, owner string) (spec protocol.W
 
 // Select describes a page of the webhooks that match a query.
 func (r Registry) Select(ctx context.Context, q protocol.WebhookQuery) (list protocol.WebhookList, err error) {
-	_, webhooks := r.node.NewestCatalog(ctx).SplitWebhooks()
+	current, err := r.current(ctx)
+	if err != nil {
+		return list, err
+	}
+	_, webhooks := current.SplitWebhooks()
 	list.Webhooks, list.Next, err = mapPage(webhooks, q, func(w *catalog.Webhook) (protocol.Webhook, error) {
 		return r.inspect(ctx, w)
 	})
@@ -66,7 +73,11 @@ func mapPage[T any](all []*catalog.Webhook, q protocol.WebhookQuery, convert fun
 // limits are checked in advance so that rejected registrations leave none.
 func (r Registry) add(ctx context.Context, w *catalog.Webhook, after string) error {
 	if r.node.Catalog().CheckWebhookLimits(w) != nil { // the local catalog may lack a deletion
-		if err := r.node.NewestCatalog(ctx).CheckWebhookLimits(w); err != nil {
+		current, err := r.current(ctx)
+		if err != nil {
+			return err
+		}
+		if err := current.CheckWebhookLimits(w); err != nil {
 			return err
 		}
 	}

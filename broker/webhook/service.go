@@ -97,7 +97,11 @@ func (d *Dispatcher) everywhere(ctx context.Context, q broker.ConsumerQuery) ([]
 
 // find returns a registration, which may just have been made on another node. An owner finds only their own.
 func (d *Dispatcher) find(ctx context.Context, id string) (*catalog.Webhook, error) {
-	if w := d.node.NewestCatalog(ctx).Webhook(id); w != nil && callerOf(ctx).sees(w) {
+	current, err := d.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if w := current.Webhook(id); w != nil && callerOf(ctx).sees(w) {
 		return w, nil
 	}
 	return nil, errNoSuchWebhook(id)

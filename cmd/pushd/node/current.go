@@ -5,14 +5,13 @@ import (
 	"encoding/binary"
 
 	"github.com/pushd/pushd/broker"
-	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// requireCurrentCatalog returns nil if a list may be served from this node's catalog: see [broker.RequireCurrent].
+// requireCurrentCatalog returns nil if a request may be served from this node's catalog: see [broker.RequireCurrent].
 func (m *membership) requireCurrentCatalog(ctx context.Context, what string) error {
 	refusal := broker.RequireCurrent(ctx, false, what)
 	if refusal == nil && m.catalog.CaughtUp() {
@@ -38,57 +37,6 @@ func (m *membership) refreshCatalog(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	return m.catalog.Refresh(ctx) == nil
-}
-
-// currentWebhooks lists webhooks only from a current catalog.
-type currentWebhooks struct {
-	webhook.Registry
-	n *Node
-}
-
-func (w currentWebhooks) List(ctx context.Context, after string, limit int) (protocol.WebhookList, error) {
-	return w.Select(ctx, protocol.WebhookQuery{After: after, Limit: limit})
-}
-
-func (w currentWebhooks) Select(ctx context.Context, q protocol.WebhookQuery) (protocol.WebhookList, error) {
-	if err := w.n.requireCurrentCatalog(ctx, "webhooks"); err != nil {
-		return protocol.WebhookList{}, err
-	}
-	return w.Registry.Select(ctx, q)
-}
-
-func (w currentWebhooks) Export(ctx context.Context, q protocol.WebhookQuery, secrets bool) (protocol.WebhookBackupList, error) {
-	if err := w.n.requireCurrentCatalog(ctx, "webhooks"); err != nil {
-		return protocol.WebhookBackupList{}, err
-	}
-	return w.Registry.Export(ctx, q, secrets)
-}
-
-// currentConsumers describes consumers only from a current catalog.
-type currentConsumers struct {
-	webhook.Consumers
-	n *Node
-}
-
-func (c currentConsumers) Get(ctx context.Context, name string) (protocol.Consumer, error) {
-	if err := c.n.requireCurrentCatalog(ctx, "consumers"); err != nil {
-		return protocol.Consumer{}, err
-	}
-	return c.Consumers.Get(ctx, name)
-}
-
-func (c currentConsumers) List(ctx context.Context, after string, limit int) (protocol.ConsumerList, error) {
-	if err := c.n.requireCurrentCatalog(ctx, "consumers"); err != nil {
-		return protocol.ConsumerList{}, err
-	}
-	return c.Consumers.List(ctx, after, limit)
-}
-
-func (c currentConsumers) Export(ctx context.Context, after string, limit int) (protocol.ConsumerBackupList, error) {
-	if err := c.n.requireCurrentCatalog(ctx, "consumers"); err != nil {
-		return protocol.ConsumerBackupList{}, err
-	}
-	return c.Consumers.Export(ctx, after, limit)
 }
 
 // reportedPositions answers [broker.MethodPositions] for nodes of the first release, which lack it, from their reports.

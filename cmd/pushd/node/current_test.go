@@ -8,6 +8,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"path"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,7 +28,15 @@ func (s *sim) outsider() *http.Client {
 
 func (s *sim) getAt(i int, path string) (status int, body []byte) {
 	s.Helper()
-	resp, err := s.outsider().Get(s.node(i).ClientURL() + path)
+	return s.requestAt(i, http.MethodGet, path, "")
+}
+
+func (s *sim) requestAt(i int, method, path, content string) (status int, body []byte) {
+	s.Helper()
+	req, _ := http.NewRequest(method, s.node(i).ClientURL()+path, strings.NewReader(content))
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Idempotency-Key", "same")
+	resp, err := s.outsider().Do(req)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -168,6 +178,54 @@ func TestANodeThatIsCutOffListsOnlyWhenAskedForItsStaleState(t *testing.T) {
 			}
 		}
 	}, "leader", "follower")
+}
+
+func TestANodeThatIsCutOffNeitherDeniesNorConfirmsAWebhookOrConsumer(t *testing.T) {
+	const hookSpec, consumerSpec = `{"url":"http://` + webhookAt + `/","topics":["a"]}`, `{"topics":["a"]}`
+	inSim(t, func(t *testing.T, s *sim) {
+		s.found()
+		time.Sleep(5 * time.Second)
+		cut, other := (s.leader()+1)%simFounders, s.leader()
+		change := func(method, path, content string) (made protocol.Webhook) {
+			status, body := s.requestAt(other, method, path, content)
+			if _ = json.Unmarshal(body, &made); status >= 300 {
+				t.Fatalf("%s %s: got %d %s", method, path, status, body)
+			}
+			return made
+		}
+		deleted := "/v1/webhooks/" + change("POST", "/v1/webhooks", hookSpec).ID
+		change("PUT", "/v1/consumers/deleted", consumerSpec)
+		time.Sleep(time.Second)
+		s.net.Cut([]string{host(cut)}, s.others(cut))
+		time.Sleep(10 * time.Second)
+		change("DELETE", deleted, "")
+		change("DELETE", "/v1/consumers/deleted", "")
+		change("PUT", "/v1/consumers/new", consumerSpec)
+		hook, err := s.node(other).webhooks.Create(t.Context(), protocol.WebhookSpec{URL: "http://" + webhookAt + "/", Topics: []string{"a"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		created := "/v1/webhooks/" + hook.ID
+		for _, r := range [][3]string{
+			{"GET", created}, {"DELETE", created}, {"GET", created + "/attempts"}, {"GET", created + "/dead-letters"}, {"POST", created + "/pause"},
+			{"GET", deleted + "/attempts"}, {"POST", deleted + "/test"}, {"POST", "/v1/webhooks", hookSpec},
+			{"POST", "/v1/cluster/webhooks", `{"id":"` + path.Base(deleted) + `","spec":` + hookSpec + `}`},
+			{"POST", "/v1/consumers/new/pull", "{}"}, {"DELETE", "/v1/consumers/new"}, {"PUT", "/v1/consumers/deleted", consumerSpec},
+		} {
+			if status, body := s.requestAt(cut, r[0], r[1], r[2]); status != http.StatusServiceUnavailable {
+				t.Errorf("%s %s: got %d %s, want 503", r[0], r[1], status, body)
+			}
+		}
+		if status, body := s.getAt(cut, deleted+"/attempts?stale=1"); status != http.StatusOK {
+			t.Errorf("with stale=1: got %d %s, want 200", status, body)
+		}
+		s.Heal()
+		s.within(time.Minute, "the new webhook, and not the deleted one", func() bool {
+			found, _ := s.getAt(cut, created)
+			missing, _ := s.getAt(cut, deleted)
+			return found == http.StatusOK && missing == http.StatusNotFound
+		})
+	})
 }
 
 func TestANodeThatHasNotJoinedDoesNotBlameAnUpgrade(t *testing.T) {

@@ -49,7 +49,7 @@ func (n *Node) openWebhooks(run context.Context) error {
 		return err
 	}
 	n.webhooks = webhook.New(webhook.Options{
-		TLS: trust, Transport: n.cfg.network.endpoints, CatchUp: n.catalog.Confirm, Protocol: n.spoken,
+		TLS: trust, Transport: n.cfg.network.endpoints, CatchUp: n.catalog.Confirm, RequireCurrent: n.requireCurrentCatalog, Protocol: n.spoken,
 		Self: n.dir.NodeID, Call: w.call, Broker: n.broker, Node: w, Log: n.log, Tracer: n.telemetry.Tracer(), Attempted: n.telemetry.Attempt, Own: n.ownAddress,
 		Proxy: n.cfg.WebhookProxy, Origin: n.cfg.WebhookOrigin, AllowHosts: n.cfg.WebhookAllowHosts, Formats: n.pusher.webhookFormats(),
 		AllowPrivate: n.cfg.WebhookAllowPrivate, AllowHTTP: n.cfg.WebhookAllowHTTP, NoVerify: n.cfg.WebhookNoVerify, Now: n.clock.Now,
