@@ -18,6 +18,7 @@ const (
 	maxPeerFrameBytes = maxAppendEntries*(MaxEntryBytes+64) + 4096 // one frame on a peer connection
 	maxPeerQueueBytes = 2 * maxPeerFrameBytes                      // bytes waiting to be written to one peer connection
 	maxGroupInbox     = 256                                        // requests waiting for one group
+	peerBacklogBytes  = 4 << 20                                    // above this, further requests wait
 	pipelineWindow    = 8                                          // appends in flight to one follower of a group
 	beatsPerTimeout   = 4                                          // beats of a node in one HeartbeatTimeout
 	resumeEntries     = 4                                          // barriers at most, until a follower that is back gets entries again

@@ -221,7 +221,8 @@ func (l *link) roundTrip(ctx context.Context, timeout time.Duration, build func(
 		err   error
 	}
 	done := make(chan result, 1)
-	request, err := s.call(build, func(f peerFrame, err error) { done <- result{f, err} })
+	var request uint64 // none has 0; if there was no room in time, the timeout is handled below
+	s.whenRoom(ctx, func() { request, err = s.call(build, func(f peerFrame, err error) { done <- result{f, err} }) })
 	if err != nil {
 		return peerFrame{}, err
 	}

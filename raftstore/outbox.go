@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"context"
 	"errors"
 	"net"
 	"runtime"
@@ -18,6 +19,8 @@ type outbox struct {
 	conn net.Conn
 	wake chan struct{} // capacity 1
 	gone chan struct{} // closed with the connection
+	turn chan struct{} // capacity 1: held by the caller of whenRoom that is next
+	room chan struct{} // capacity 1: the writer has taken the frames
 
 	mu  sync.Mutex // guards what follows
 	buf []byte
@@ -25,7 +28,7 @@ type outbox struct {
 }
 
 func newOutbox(conn net.Conn) *outbox {
-	return &outbox{conn: conn, wake: make(chan struct{}, 1), gone: make(chan struct{})}
+	return &outbox{conn: conn, wake: make(chan struct{}, 1), gone: make(chan struct{}), turn: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
 // add appends a frame, which build encodes. It never blocks.
@@ -47,6 +50,33 @@ func (o *outbox) add(build func(dst []byte) []byte) error {
 	return nil
 }
 
+// whenRoom calls send once a frame of any size fits, or the connection has ended. Callers take turns, so that the appends
+// of many groups cannot overflow the queue together. It returns false without the call if ctx ends first.
+func (o *outbox) whenRoom(ctx context.Context, send func()) bool {
+	select {
+	case o.turn <- struct{}{}:
+	case <-ctx.Done():
+		return false
+	}
+	defer func() { <-o.turn }()
+	for o.queued() > peerBacklogBytes { // the end of the connection empties the queue
+		select {
+		case <-o.room:
+		case <-o.gone:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	send()
+	return true
+}
+
+func (o *outbox) queued() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.buf)
+}
+
 // run writes until the connection ends.
 func (o *outbox) run() {
 	var spare []byte
@@ -61,6 +91,7 @@ func (o *outbox) run() {
 		buf := o.buf
 		o.buf = spare[:0]
 		o.mu.Unlock()
+		signal(o.room)
 		if len(buf) == 0 {
 			spare = buf
 			continue

@@ -35,6 +35,7 @@ type pipelined struct {
 	start    time.Time
 	request  *raft.AppendEntriesRequest
 	response *raft.AppendEntriesResponse
+	sentOver *session // guarded by pipeline.mu
 }
 
 func (f *pipelined) Error() error                          { return nil } // failures are not delivered
@@ -108,9 +109,10 @@ func (p *pipeline) appendOne(q *raft.AppendEntriesRequest, a *raft.AppendEntries
 	}
 	f := &pipelined{start: time.Now(), request: q, response: a}
 	p.mu.Lock()
-	defer p.mu.Unlock()
 	p.unanswered = append(p.unanswered, f)
-	p.send(f)
+	s := p.session
+	p.mu.Unlock()
+	p.flush(s)
 	return f, nil
 }
 
@@ -125,18 +127,32 @@ func (p *pipeline) pacePolls(q *raft.AppendEntriesRequest) {
 	}
 }
 
-// send sends an append, unless a new connection is awaited. p.mu is held.
-func (p *pipeline) send(f *pipelined) {
-	s := p.session
-	if s == nil {
-		return
+// flush sends the appends that a session has not had, as it has room. p.mu is not held meanwhile, because the reader of
+// the connection needs it. s is nil while a new connection is awaited.
+func (p *pipeline) flush(s *session) {
+	for more := s != nil; more; {
+		more = false
+		s.whenRoom(p.transport.ctx, func() { more = p.sendNext(s) })
 	}
+}
+
+// sendNext sends the first append that a session has not had, and reports whether another follows.
+func (p *pipeline) sendNext(s *session) (more bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.IndexFunc(p.unanswered, func(f *pipelined) bool { return f.sentOver != s })
+	if i < 0 || p.session != s || p.isClosed() {
+		return false
+	}
+	f := p.unanswered[i]
+	f.sentOver = s
 	_, err := s.call(func(dst []byte, request uint64) []byte {
 		return p.transport.appendAppend(dst, p.to, request, p.id, f.request)
 	}, func(frame peerFrame, err error) { p.complete(s, f, frame, err) })
 	if err != nil {
 		p.lost(s, f.request.Term)
 	}
+	return i+1 < len(p.unanswered)
 }
 
 // lost sends all unanswered appends again when there is another connection. p.mu is held.
@@ -152,11 +168,9 @@ func (p *pipeline) lost(s *session, term uint64) {
 			return
 		}
 		p.mu.Lock()
-		defer p.mu.Unlock()
 		p.session = next
-		for _, f := range p.unanswered {
-			p.send(f)
-		}
+		p.mu.Unlock()
+		p.flush(next)
 	})
 }
 

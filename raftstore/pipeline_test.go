@@ -1,6 +1,10 @@
 package raftstore
 
 import (
+	"io"
+	"net"
+	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,4 +56,28 @@ func TestAFollowerThatStalledDuringABurstCatchesUpAtOnce(t *testing.T) {
 	}
 	c.unsilence()
 	c.nodes[slow].machines[1].wait(t, 3+burst)
+}
+
+// Together, the appends are three times as large as the queue of the connection that the groups share.
+func TestLargeAppendsWaitForASlowConnectionInsteadOfClosingIt(t *testing.T) {
+	t.Parallel()
+	const groups = 6
+	c := newCluster(t, 1, nil)
+	c.openAll(1)
+	near, far := net.Pipe()
+	s := &session{outbox: newOutbox(near), calls: map[uint64]answerFunc{}}
+	go s.run()
+	defer s.fail(ErrClosed)
+	entries := slices.Repeat([]*raft.Log{{Data: make([]byte, MaxEntryBytes)}}, maxAppendEntries-1)
+	var senders sync.WaitGroup
+	defer senders.Wait()
+	for range groups {
+		p := &pipeline{transport: c.leader(1).groups[1].transport, session: s, window: make(chan struct{}, 1), closed: make(chan struct{})}
+		defer func() { _ = p.Close() }()
+		senders.Go(func() { _, _ = p.AppendEntries(&raft.AppendEntriesRequest{Term: 1, Entries: entries}, nil) })
+	}
+	time.Sleep(200 * time.Millisecond) // the follower stalls
+	if n, err := io.CopyN(io.Discard, far, int64(groups*len(entries)*MaxEntryBytes)); err != nil {
+		t.Errorf("the connection ended after %d bytes: %v", n, err)
+	}
 }
