@@ -69,6 +69,13 @@ const shiftingScrollBack = `(async () => {
 	return offsets.length === 130 && offsets.every((offset, i) => offset === i + 1) ? "" : "got " + offsets;
 })()`
 
+// seekOnALaggingNode gets the page of a node that lacks the newest events.
+const seekOnALaggingNode = `(async () => {
+	const { client } = await import("./page.js"), { readBefore } = await import("./history.js");
+	client.history = async () => ({ events: [{ offset: 5 }], has_older: true, up_to_date: false });
+	return readBefore("busy", { offset: 10 }, 50, new AbortController().signal).then(() => "a page", (err) => err.message);
+})()`
+
 func TestTheConsoleTailIsBoundedAndContiguous(t *testing.T) {
 	t.Parallel()
 	b, node := startBrowser(t), startNode(t, "n1")
@@ -88,5 +95,8 @@ func TestTheConsoleTailIsBoundedAndContiguous(t *testing.T) {
 	u.wantOffsets(1210, 1161)
 	if got := u.run(shiftingScrollBack); got != "" {
 		t.Errorf("scroll-back during publishes: %s, want offsets 1 to 130", got)
+	}
+	if got := u.run(seekOnALaggingNode); !strings.Contains(got, "catching up") {
+		t.Errorf("a node that is behind: got %s, want an error that says so", got)
 	}
 }
