@@ -36,7 +36,8 @@ type ConsumeOptions struct {
 //
 // It stops when ctx ends, or at a permanent error such as [protocol.NoSuchConsumer]. It then
 // releases the events that it has not started, and waits for the running handlers. After ctx
-// has ended it returns nil, unless their results could not be stored.
+// has ended it returns nil, unless their results could not be stored. A deadline that passes
+// before any pull has succeeded is the error [ErrUnreachable].
 func (c *Client) Consume(ctx context.Context, name string, handler Handler, o ConsumeOptions) error {
 	if err := protocol.CheckConsumerName(name); err != nil {
 		return err
@@ -56,6 +57,9 @@ func (c *Client) Consume(ctx context.Context, name string, handler Handler, o Co
 	var handlers sync.WaitGroup
 	err := w.run(ctx, pulling, func(d LeasedEvent) { handlers.Go(func() { w.process(detached, d) }) })
 	handlers.Wait()
+	if err == nil && !w.worked && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("%w: none served a pull in time", ErrUnreachable)
+	}
 	return cmp.Or(err, w.unsettled)
 }
 
@@ -67,6 +71,7 @@ type worker struct {
 	options ConsumeOptions
 	stop    <-chan struct{}
 	busy    chan struct{} // one element per event that is requested, running or being settled
+	worked  bool          // a pull has succeeded; belongs to run
 
 	ack, nack, dead, release, extend settleQueue
 
@@ -78,7 +83,7 @@ type worker struct {
 func (w *worker) run(ctx, pulling context.Context, start func(LeasedEvent)) error {
 	c, began := w.client, time.Now()
 	var wait time.Duration // 0 until a server has responded, so that a silent one is left soon
-	for failures, worked := 0, false; ; {
+	for failures := 0; ; {
 		free := w.reserve(ctx)
 		if free == 0 {
 			return nil
@@ -102,10 +107,10 @@ func (w *worker) run(ctx, pulling context.Context, start func(LeasedEvent)) erro
 			if wait > 0 && len(pulled.Events) == 0 { // a draining server does not wait
 				sleep(ctx, firstPause-time.Since(asked))
 			}
-			failures, worked, wait = 0, true, min(c.options.PingInterval, longestPoll)
+			failures, w.worked, wait = 0, true, min(c.options.PingInterval, longestPoll)
 		case ctx.Err() != nil:
 			return nil
-		case final(err) && !(worked && fromProxy(err)), c.gaveUp(began, failures+1):
+		case final(err) && !(w.worked && fromProxy(err)), c.gaveUp(began, failures+1):
 			return err
 		default:
 			w.report(fmt.Errorf("pull: %w", err))

@@ -98,7 +98,7 @@ func TestRefusalsHaveTheirExitCodesAndSayWhatToDo(t *testing.T) {
 		{"subscribe", exitUsage, "at least one topic"},
 		{"subscribe a --via pigeon", exitUsage, "ws, sse, longpoll or poll"},
 		{"subscribe a --after nonsense", exitUsage, "bad_cursor"},
-		{"subscribe a --count 1 --timeout 50ms", exitTimedOut, "timed out"},
+		{"subscribe a --count 1 --timeout 50ms --server http://127.0.0.1:1", exitUnreachable, "before --timeout"},
 		{"topics nope", exitNotFound, "no topic nope"},
 		{"topics rm nope", exitNotFound, "no topic nope"},
 		{"topics --server http://127.0.0.1:1", exitUnreachable, "http://127.0.0.1:1"},

@@ -70,7 +70,7 @@ func watchPresence(c *cli.Context, cl *client.Client, p *printer, topic string) 
 	ctx, cancel := withTimeout(c)
 	defer cancel()
 	var printErr error
-	sub, err := cl.Subscribe(ctx, client.SubscribeOptions{
+	sub, err := subscribe(ctx, cl, client.SubscribeOptions{
 		Topics: []string{topic}, Presence: &client.Presence{WatchOnly: true}, OnGap: func(protocol.Gap) {},
 		OnPresence: func(change protocol.Presence) {
 			if printErr = printPresence(p, &change); printErr != nil {

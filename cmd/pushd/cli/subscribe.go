@@ -79,7 +79,7 @@ func follow(ctx context.Context, c *cli.Context, cl *client.Client, p *printer) 
 		}
 		o.Presence = &client.Presence{Member: id, Status: status}
 	}
-	sub, err := cl.Subscribe(ctx, o)
+	sub, err := subscribe(ctx, cl, o)
 	if err != nil {
 		return err
 	}
@@ -105,6 +105,15 @@ func follow(ctx context.Context, c *cli.Context, cl *client.Client, p *printer) 
 			return err
 		}
 	}
+}
+
+// subscribe fails if --timeout ends before a server has accepted the subscription. Later, that is a normal end.
+func subscribe(ctx context.Context, cl *client.Client, o client.SubscribeOptions) (*client.Subscription, error) {
+	sub, err := cl.Subscribe(ctx, o)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("%w: none accepted the subscription before --timeout", client.ErrUnreachable)
+	}
+	return sub, err
 }
 
 func printGap(c *cli.Context, p *printer, gap *client.GapError) error {
