@@ -29,6 +29,8 @@ type ClusterChange struct {
 type ClusterChanged struct {
 	Detail     string            `json:"detail"`
 	Partitions []PartitionTarget `json:"partitions"` // those that will have other replicas or another leader
+
+	Node string `json:"node,omitempty"` // after [LeaveCluster], the node's name; it reports its own state as left before it exits
 }
 
 // PartitionTarget says where a partition will be. The first node will lead it.

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -20,8 +21,11 @@ func leaveCommand() *cli.Command {
 	}
 }
 
-// leave asks the node, and waits for it not to answer any more.
+// leave asks the node, and waits until it has reported its removal and stopped responding.
 func leave(c *cli.Context, cl *client.Client, p *printer) error {
+	if servers, _ := serverURLs(c); len(servers) > 1 { // whichever responded first would be removed
+		return &usage{"--server must name only the node that is to leave; or remove it by name with 'pushctl cluster rm NODE'", helpFor(c)}
+	}
 	ctx, cancel := withTimeout(c)
 	defer cancel()
 	changed, err := cl.Admin().ChangeCluster(ctx, protocol.ClusterChange{Kind: protocol.LeaveCluster})
@@ -31,14 +35,19 @@ func leave(c *cli.Context, cl *client.Client, p *printer) error {
 	_, _ = fmt.Fprintln(c.App.ErrWriter, changed.Detail)
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
-	for left := false; !left; {
+	removed := changed.Node == "" // older releases do not report it
+	for exited := false; !exited; {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: the node is still transferring its replicas; see pushctl cluster status", errTimedOut)
 		case <-tick.C:
 		}
-		_, err := cl.Admin().Cluster(ctx)
-		left = errors.Is(err, client.ErrUnreachable) && ctx.Err() == nil
+		s, err := cl.Admin().Cluster(ctx)
+		removed = removed || slices.ContainsFunc(s.Nodes, func(n protocol.NodeStatus) bool { return n.Name == changed.Node && n.State == "left" })
+		exited = errors.Is(err, client.ErrUnreachable) && ctx.Err() == nil
+	}
+	if !removed {
+		return fmt.Errorf("%w: node %s stopped responding before it confirmed its removal; keep its data directory while 'pushctl nodes' on another node lists it", client.ErrUnreachable, changed.Node)
 	}
 	if p.format != "table" {
 		return p.json(map[string]bool{"left": true})

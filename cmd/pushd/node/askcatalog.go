@@ -14,7 +14,8 @@ import (
 // Change carries out an operator's request. It serves POST /v1/cluster/….
 func (n *Node) Change(ctx context.Context, c protocol.ClusterChange) (changed protocol.ClusterChanged, err error) {
 	if c.Kind == protocol.LeaveCluster {
-		c.Kind, c.Node = protocol.RemoveNode, n.dir.NodeID
+		c.Kind, c.Node, changed.Node = protocol.RemoveNode, n.dir.NodeID, n.cfg.NodeName
+		n.askedToLeave.Store(true)
 	}
 	req, err := json.Marshal(c)
 	if err != nil {

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/cluster/placement"
@@ -26,6 +27,10 @@ func (n *Node) sendAway(ctx context.Context, id string) {
 func (n *Node) removed() error {
 	if err := n.dir.Update(func(id *datadir.Identity) { id.Left = true }); err != nil {
 		return err
+	}
+	if n.askedToLeave.Load() { // the client could not tell an immediate exit from a crash
+		time.AfterFunc(leaveLinger, func() { n.fail(errRemoved) })
+		return nil
 	}
 	n.fail(errRemoved)
 	return nil

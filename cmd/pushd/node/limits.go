@@ -26,6 +26,7 @@ const (
 	catalogWait     = 2 * time.Second        // for which a node that returns lets clients wait until it knows the catalog
 	catalogLook     = 10 * time.Millisecond  // between looks for it
 	statusTimeout   = time.Second            // asking another node how its replicas are, for a person
+	leaveLinger     = 2 * time.Second        // for which a node that has left reports it; longer than a status request takes
 	askTimeout      = 200 * time.Millisecond // asking another node what this one can go on without
 	silenceLook     = 50 * time.Millisecond  // at least, between looks for leaders that say nothing
 	silentFor       = 300 * time.Millisecond // a leader that says nothing for so long is called

@@ -65,6 +65,7 @@ type Node struct {
 	strayed               map[uint16]time.Time // replicas that are others' now, since when; dropStrays' own
 	stopping              atomic.Bool
 	started               atomic.Bool // it has been ready
+	askedToLeave          atomic.Bool // a client may be waiting for its removal
 	catalogGate           catalogGate
 	health                healthPort
 	draining              drainers

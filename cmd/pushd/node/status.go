@@ -153,6 +153,9 @@ func (n *Node) nodeStatus(current *catalog.Catalog, peer cluster.Node) protocol.
 	if state.Alive() && (leaving || n.draining.has(peer)) {
 		state = cluster.StateDraining
 	}
+	if peer.ID == n.dir.NodeID && n.askedToLeave.Load() && n.dir.Current().Left {
+		state = cluster.StateLeft
+	}
 	return protocol.NodeStatus{
 		ID: peer.ID, Name: peer.Name, State: string(state), Role: peer.Role, Zone: peer.Zone,
 		ClientAddr: peer.ClientAddr, PeerAddr: peer.PeerAddr, GossipAddr: peer.GossipAddr,
