@@ -151,7 +151,8 @@ type WebhookAttemptQuery struct {
 
 // WebhookAttempts is the answer to GET /v1/webhooks/{id}/attempts, newest first.
 type WebhookAttempts struct {
-	Attempts []WebhookAttempt `json:"attempts"`
+	Attempts   []WebhookAttempt `json:"attempts"`
+	Incomplete bool             `json:"incomplete,omitempty"` // a node did not respond, so its attempts are missing
 }
 
 // WebhookTest is the answer to POST /v1/webhooks/{id}/test and …/resend.

@@ -31,7 +31,7 @@ type Node interface {
 	// Barrier returns when this node has applied all that was committed in a partition, and after a start also in the
 	// catalog: by old topics or types, events would be passed over.
 	Barrier(ctx context.Context, partition uint16) error
-	// Ask sends a question to all other nodes, and returns the answers that come.
+	// Ask sends a question to all other nodes, and returns their answers. That of a silent node is nil.
 	Ask(ctx context.Context, req []byte) [][]byte
 	// Key returns the key that seals secrets, nil while this node does not have it.
 	Key() []byte

@@ -33,6 +33,8 @@ type reply struct {
 	Leads     []uint16                  `json:"leads,omitempty"` // partitions that the node leads and where it uses the revision
 
 	Redelivering bool `json:"redelivering,omitempty"` // the node has replicated the request
+
+	silent bool // the node did not respond, and the other fields are zero
 }
 
 // Answer answers another node's question.
@@ -103,9 +105,10 @@ func (d *Dispatcher) askAll(ctx context.Context, q question) []reply {
 	}
 	for _, answer := range d.node.Ask(ctx, req) {
 		var r reply
-		if json.Unmarshal(answer, &r) == nil {
-			list = append(list, r)
+		if json.Unmarshal(answer, &r) != nil {
+			r = reply{silent: true}
 		}
+		list = append(list, r)
 	}
 	return list
 }
@@ -115,10 +118,10 @@ func (d *Dispatcher) Attempts(ctx context.Context, id string, q protocol.Webhook
 	if _, err := d.find(ctx, id); err != nil {
 		return protocol.WebhookAttempts{}, err
 	}
-	all := []protocol.WebhookAttempt{}
+	all, incomplete := []protocol.WebhookAttempt{}, false
 	for _, r := range d.askAll(ctx, question{ID: id, Attempts: &q}) {
-		all = append(all, r.Attempts...)
+		all, incomplete = append(all, r.Attempts...), incomplete || r.silent
 	}
 	slices.SortFunc(all, func(a, b protocol.WebhookAttempt) int { return b.Time.Compare(a.Time) })
-	return protocol.WebhookAttempts{Attempts: all[:min(q.Limit, len(all))]}, nil
+	return protocol.WebhookAttempts{Attempts: all[:min(q.Limit, len(all))], Incomplete: incomplete}, nil
 }

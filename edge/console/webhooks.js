@@ -69,7 +69,7 @@ function showWebhook(main, id, signal) {
     const [w, tried] = await Promise.all([api(path, { signal }), api(`${path}/attempts?limit=50${failed.checked ? "&failed=1" : ""}`, { signal })]);
     title.textContent = w.url;
     put(top, ...describe(w, path, load));
-    put(attempts, table("Attempts", ["Status", "Event", "Attempt", "Time", "Duration", "Earliest retry", "Response", ""], tried.attempts.map((a) => [
+    put(attempts, tried.incomplete && h("p.quiet", {}, "Excludes a node that did not respond."), table("Attempts", ["Status", "Event", "Attempt", "Time", "Duration", "Earliest retry", "Response", ""], tried.attempts.map((a) => [
       badge(a.status ? String(a.status) : "no response", succeeded(a) ? "good" : "bad"), a.offset ? h("a", { href: `#/topics/${encodeURIComponent(a.topic)}?event=${a.offset}` }, `${a.topic}\u00a0#${a.offset}`) : a.topic || a.event_id, number(a.attempt), when(a.time), duration(a.duration_ms), when(a.next_attempt), succeeded(a) ? "" : oneLine(a.response || a.error, `${a.time} ${a.event_id}`, expanded),
       a.offset > 0 && button("Resend", async () => { report(await api(path + "/resend", { method: "POST", body: { topic: a.topic, offset: a.offset } })); await load(); }),
     ]), "No attempts yet."));

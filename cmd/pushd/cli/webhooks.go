@@ -259,6 +259,9 @@ func listAttempts(c *cli.Context, cl *client.Client, p *printer, id string) erro
 	if err != nil {
 		return err
 	}
+	if all.Incomplete {
+		warnf(c, "the list excludes the attempts of a node that did not respond")
+	}
 	return list(p, all, all.Attempts, []string{"TIME", "TOPIC", "OFFSET", "ATTEMPT", "STATUS", "DURATION", "ERROR", "RESPONSE"}, func(a protocol.WebhookAttempt) []string {
 		return []string{
 			a.Time.Format("15:04:05.000"), a.Topic, fmt.Sprint(a.Offset), fmt.Sprint(a.Attempt), statusOf(a.Status),

@@ -207,10 +207,18 @@ func TestANodeThatIsCutOffNeitherDeniesNorConfirmsAWebhookOrConsumer(t *testing.
 		}
 		created := "/v1/webhooks/" + hook.ID
 		for _, r := range [][3]string{
-			{"GET", created}, {"DELETE", created}, {"GET", created + "/attempts"}, {"GET", created + "/dead-letters"}, {"POST", created + "/pause"},
-			{"GET", deleted + "/attempts"}, {"POST", deleted + "/test"}, {"POST", "/v1/webhooks", hookSpec},
+			{"GET", created},
+			{"DELETE", created},
+			{"GET", created + "/attempts"},
+			{"GET", created + "/dead-letters"},
+			{"POST", created + "/pause"},
+			{"GET", deleted + "/attempts"},
+			{"POST", deleted + "/test"},
+			{"POST", "/v1/webhooks", hookSpec},
 			{"POST", "/v1/cluster/webhooks", `{"id":"` + path.Base(deleted) + `","spec":` + hookSpec + `}`},
-			{"POST", "/v1/consumers/new/pull", "{}"}, {"DELETE", "/v1/consumers/new"}, {"PUT", "/v1/consumers/deleted", consumerSpec},
+			{"POST", "/v1/consumers/new/pull", "{}"},
+			{"DELETE", "/v1/consumers/new"},
+			{"PUT", "/v1/consumers/deleted", consumerSpec},
 		} {
 			if status, body := s.requestAt(cut, r[0], r[1], r[2]); status != http.StatusServiceUnavailable {
 				t.Errorf("%s %s: got %d %s, want 503", r[0], r[1], status, body)
@@ -225,6 +233,28 @@ func TestANodeThatIsCutOffNeitherDeniesNorConfirmsAWebhookOrConsumer(t *testing.
 			missing, _ := s.getAt(cut, deleted)
 			return found == http.StatusOK && missing == http.StatusNotFound
 		})
+	})
+}
+
+func TestAttemptsSayThatANodeDidNotRespond(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.edges = true
+		s.found()
+		s.start(simFounders)
+		s.within(time.Minute, "the cluster whole", s.whole)
+		hook, err := s.node(0).webhooks.Create(t.Context(), protocol.WebhookSpec{URL: "http://" + webhookAt + "/", Topics: []string{"a"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, frozen := range []bool{false, true} {
+			if frozen {
+				s.Freeze(simFounders)
+				defer s.Thaw(simFounders)
+			}
+			if status, body := s.getAt(0, "/v1/webhooks/"+hook.ID+"/attempts"); status != http.StatusOK || bytes.Contains(body, []byte(`"incomplete":true`)) != frozen {
+				t.Errorf("with a frozen node %v: got %d %s", frozen, status, body)
+			}
+		}
 	})
 }
 

@@ -10,12 +10,14 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/webhook"
+	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol/input"
@@ -138,7 +140,9 @@ func (w *webhooks) Barrier(ctx context.Context, partition uint16) error {
 }
 
 func (w *webhooks) Ask(ctx context.Context, req []byte) [][]byte {
-	return w.n.askAll(ctx, askTimeout, methodWebhooks, req)
+	others := slices.DeleteFunc(living(w.n.gossip.Nodes()), func(n cluster.Node) bool { return n.ID == w.n.dir.NodeID })
+	answers := w.n.ask(ctx, askTimeout, others, methodWebhooks, req)
+	return append(answers, make([][]byte, len(others)-len(answers))...)
 }
 
 func (w *webhooks) call(ctx context.Context, node string, req []byte) ([]byte, error) {
