@@ -43,12 +43,19 @@ type ConsumerInfo struct {
 	Risk     string `json:"risk,omitempty"`     // a retention limit that the backlog approaches, in words
 }
 
+// consumerRequest is a query on its way to another node.
+type consumerRequest struct {
+	ConsumerQuery
+	Stale bool `json:"stale,omitempty"` // any replica may respond
+}
+
 // Consumer sends a query to the partition's leader, on whatever node that is. It tries again after failures, so the
-// leader may get a query twice.
+// leader may get a query twice. With [AllowStale], any replica serves a query that changes nothing.
 func (b *Broker) Consumer(ctx context.Context, q ConsumerQuery) (ConsumerInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
-	req, err := json.Marshal(q)
+	stale := ctx.Value(allowStale{}) != nil && !q.Begin && !q.Delete
+	req, err := json.Marshal(consumerRequest{q, stale})
 	if err != nil {
 		return ConsumerInfo{}, protocol.Internal.Errorf("query a consumer: %v", err)
 	}
@@ -68,14 +75,14 @@ func (b *Broker) Consumer(ctx context.Context, q ConsumerQuery) (ConsumerInfo, e
 	}
 }
 
-// serveConsumer answers a query if this node leads the partition.
+// serveConsumer answers a query if this node leads the partition, or has a replica and may be stale.
 func (b *Broker) serveConsumer(ctx context.Context, req []byte) ([]byte, error) {
-	var q ConsumerQuery
-	if err := json.Unmarshal(req, &q); err != nil || q.ID == "" || len(q.ID) > maxNameBytes {
+	var r consumerRequest
+	if err := json.Unmarshal(req, &r); err != nil || r.ID == "" || len(r.ID) > maxNameBytes {
 		return nil, protocol.BadRequest.Errorf("consumer: malformed request")
 	}
-	p := b.local(q.Partition)
-	if p == nil || b.batcherOf(q.Partition) == nil {
+	q, p := r.ConsumerQuery, b.local(r.Partition)
+	if p == nil || !r.Stale && b.batcherOf(q.Partition) == nil {
 		return nil, ErrNotLeader
 	}
 	info := ConsumerInfo{}
@@ -89,7 +96,7 @@ func (b *Broker) serveConsumer(ctx context.Context, req []byte) ([]byte, error) 
 		err = b.changeConsumers(ctx, q.Partition, changes)
 	case q.Begin:
 		err = b.beginConsumer(ctx, p, q)
-	case q.Inspect && b.CaughtUp(ctx, map[uint16]time.Time{q.Partition: time.Now()}) == nil:
+	case q.Inspect && !r.Stale && b.CaughtUp(ctx, map[uint16]time.Time{q.Partition: time.Now()}) == nil:
 		err = ErrNotLeader
 	default:
 		info, err = consumerInfo(p, q, b.catalog.Load(), b.options.Now())
