@@ -224,8 +224,10 @@ func TestANodeThatIsCutOffNeitherDeniesNorConfirmsAWebhookOrConsumer(t *testing.
 				t.Errorf("%s %s: got %d %s, want 503", r[0], r[1], status, body)
 			}
 		}
-		if status, body := s.getAt(cut, deleted+"/attempts?stale=1"); status != http.StatusOK {
-			t.Errorf("with stale=1: got %d %s, want 200", status, body)
+		for _, path := range []string{deleted, deleted + "/attempts", "/v1/webhooks", "/v1/cluster/webhooks", "/v1/consumers", "/v1/consumers/deleted", "/v1/cluster/consumers"} {
+			if status, body := s.getAt(cut, path+"?stale=1"); status != http.StatusOK || !bytes.Contains(body, []byte(`"a"`)) && !strings.HasSuffix(path, "attempts") {
+				t.Errorf("%s?stale=1: got %d %s, want what the node had before the cut", path, status, body)
+			}
 		}
 		s.Heal()
 		s.within(time.Minute, "the new webhook, and not the deleted one", func() bool {
@@ -234,6 +236,14 @@ func TestANodeThatIsCutOffNeitherDeniesNorConfirmsAWebhookOrConsumer(t *testing.
 			return found == http.StatusOK && missing == http.StatusNotFound
 		})
 	})
+}
+
+func TestANodeThatIsCutOffIsNotReady(t *testing.T) {
+	forEachRole(t, func(t *testing.T, s *sim, node int, _ string) {
+		s.within(30*time.Second, "the node not ready", func() bool { return s.node(node).Ready() != nil })
+		s.Heal()
+		s.within(2*time.Minute, "the node ready again", func() bool { return s.node(node).Ready() == nil })
+	}, "leader", "follower", "edge")
 }
 
 func TestAttemptsSayThatANodeDidNotRespond(t *testing.T) {

@@ -60,8 +60,16 @@ func (n *Node) missing() (list []error) {
 			list = append(list, fmt.Errorf("partition %d has no leader", p))
 		}
 	}
+	if len(n.groups.ids()) == 0 && !slices.ContainsFunc(catalog.Partitions, n.reachesHalf) { // it has no log that would miss a leader
+		list = append(list, errors.New("this node cannot reach the quorum of any partition"))
+	}
 	if stale := n.groups.stale(); len(stale) > 0 {
 		list = append(list, fmt.Errorf("%d replicas on this node are catching up", len(stale)))
 	}
 	return list
+}
+
+// reachesHalf reports whether a partition's replicas may have a quorum. Half can be one, since not all of them vote.
+func (n *Node) reachesHalf(replicas []string) bool {
+	return 2*len(slices.DeleteFunc(slices.Clone(replicas), n.reachable)) <= len(replicas)
 }
