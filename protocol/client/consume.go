@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"sync"
 	"time"
 
@@ -37,7 +38,7 @@ type ConsumeOptions struct {
 // It stops when ctx ends, or at a permanent error such as [protocol.NoSuchConsumer]. It then
 // releases the events that it has not started, and waits for the running handlers. After ctx
 // has ended it returns nil, unless their results could not be stored. A deadline that passes
-// before any pull has succeeded is the error [ErrUnreachable].
+// before any pull has succeeded is an error: the last refusal, or [ErrUnreachable].
 func (c *Client) Consume(ctx context.Context, name string, handler Handler, o ConsumeOptions) error {
 	if err := protocol.CheckConsumerName(name); err != nil {
 		return err
@@ -58,7 +59,7 @@ func (c *Client) Consume(ctx context.Context, name string, handler Handler, o Co
 	err := w.run(ctx, pulling, func(d LeasedEvent) { handlers.Go(func() { w.process(detached, d) }) })
 	handlers.Wait()
 	if err == nil && !w.worked && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("%w: none served a pull in time", ErrUnreachable)
+		return cmp.Or(w.refusal, fmt.Errorf("%w: none served a pull in time", ErrUnreachable))
 	}
 	return cmp.Or(err, w.unsettled)
 }
@@ -72,6 +73,7 @@ type worker struct {
 	stop    <-chan struct{}
 	busy    chan struct{} // one element per event that is requested, running or being settled
 	worked  bool          // a pull has succeeded; belongs to run
+	refusal error         // the last error that a server returned for a pull; belongs to run
 
 	ack, nack, dead, release, extend settleQueue
 
@@ -102,6 +104,7 @@ func (w *worker) run(ctx, pulling context.Context, start func(LeasedEvent)) erro
 		for _, d := range pulled.Events {
 			start(d)
 		}
+		w.noteFailure(ctx, server, err)
 		switch {
 		case err == nil:
 			if wait > 0 && len(pulled.Events) == 0 { // a draining server does not wait
@@ -118,6 +121,15 @@ func (w *worker) run(ctx, pulling context.Context, start func(LeasedEvent)) erro
 			failures, wait = failures+1, 0
 			sleep(ctx, c.backoff(failures, err))
 		}
+	}
+}
+
+// noteFailure records a refusal. A node without a quorum is slow to refuse, and must not be taken for a missing server.
+func (w *worker) noteFailure(ctx context.Context, server string, err error) {
+	if _, refused := errors.AsType[*protocol.Error](err); refused {
+		w.refusal = err
+	} else if _, silent := errors.AsType[*silentServer](err); silent && !w.client.reached.Load() {
+		_, _ = w.client.ask(ctx, w.client.options.Timeout, server, request{method: http.MethodGet, path: "/livez"}) // sets reached
 	}
 }
 

@@ -266,3 +266,23 @@ func TestNackAndExtendSendTheirOptions(t *testing.T) {
 		}
 	})
 }
+
+func TestAWorkerWaitsForAServerWithoutAQuorumAndSaysWhyItGotNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := inBubble(t, Options{ConnectTimeout: 3 * time.Second}, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/livez" {
+				time.Sleep(5 * time.Second) // as a node does that waits for a leader
+				w.Header().Set("Content-Type", "application/problem+json")
+				w.WriteHeader(http.StatusServiceUnavailable)
+				_, _ = io.WriteString(w, `{"code":"no_leader","status":503}`)
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		err := c.Consume(ctx, "jobs", func(context.Context, LeasedEvent) error { return nil }, ConsumeOptions{OnError: func(error) {}})
+		if ctx.Err() == nil || protocol.CodeOf(err) != protocol.NoLeader {
+			t.Errorf("got %v with the context at %v, want no_leader after the deadline", err, ctx.Err())
+		}
+		time.Sleep(5 * time.Second)
+	})
+}
