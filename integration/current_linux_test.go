@@ -25,6 +25,7 @@ func TestNodesThatReplayTheirLogsServeNothingStale(t *testing.T) {
 		}
 	}
 	nodes[0].change(http.MethodDelete, "/v1/topics/gone", "")
+	mustRun(t, "consumers", "add", "jobs", "jobs.*", "--server", nodes[0].url(""))
 	for _, p := range nodes {
 		p.kill()
 	}
@@ -61,6 +62,12 @@ func TestNodesThatReplayTheirLogsServeNothingStale(t *testing.T) {
 		}
 		if got, stderr, code := pushd(t, nil, append(save, "--stale")...); code != 0 || !strings.Contains(got, `"events": 10000`) || !strings.Contains(stderr, staleWarning) {
 			t.Errorf("got exit code %d, %s and %q, want the 10,000 retained events and a warning", code, got, stderr)
+		}
+	})
+	t.Run("subscribe through a survivor warns at its end", func(t *testing.T) {
+		_, stderr, code := pushd(t, nil, "subscribe", "room", "--after", "-1", "--timeout", "10s", "--server", nodes[2].url(""))
+		if code != 0 || !strings.Contains(stderr, staleWarning) {
+			t.Errorf("got exit code %d and %q, want 0 and a warning", code, stderr)
 		}
 	})
 	t.Run("history through a survivor warns", func(t *testing.T) {

@@ -70,7 +70,7 @@ func healthAfter(s *protocol.ClusterStatus, waited time.Duration) *health {
 		h.problem("the catalog: %s", electionInProgress)
 	default:
 		h.Critical = true
-		h.problem("the catalog has no leader; start more of the nodes that hold it: %s%s", nodesOf(s.Meta.Replicas), orRecover)
+		h.problem("the catalog has no leader; a majority of %s must be up%s", nodesOf(s.Meta.Replicas), orRecover)
 	}
 	h.look(s.Partitions, min(full, cmp.Or(s.Replicas, 3)), up)
 	if h.electing && waited >= electionWait {
@@ -210,7 +210,9 @@ func (h *health) look(partitions []protocol.PartitionStatus, want int, up map[st
 func nodesOf(replicas []protocol.ReplicaStatus) string {
 	var names []string
 	for _, r := range replicas {
-		names = append(names, r.Node)
+		if r.Voter {
+			names = append(names, r.Node)
+		}
 	}
 	return strings.Join(names, ", ")
 }

@@ -105,7 +105,7 @@ func keyringStatus(c *cli.Context, cl *client.Client, p *printer) error {
 	var rows []nodeKeys
 	secured := false
 	for _, n := range status.Nodes {
-		if n.State == "alive" || n.State == "draining" {
+		if !n.Leaving || n.State == "draining" { // a node that is down needs the key to return
 			rows = append(rows, nodeKeys{n.Name, n.ClusterKeys})
 			secured = secured || len(n.ClusterKeys) > 0
 		}

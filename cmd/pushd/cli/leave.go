@@ -47,7 +47,7 @@ func leave(c *cli.Context, cl *client.Client, p *printer) error {
 		exited = errors.Is(err, client.ErrUnreachable) && ctx.Err() == nil
 	}
 	if !removed {
-		return fmt.Errorf("%w: node %s stopped responding before it confirmed its removal; keep its data directory while 'pushctl nodes' on another node lists it", client.ErrUnreachable, changed.Node)
+		return protocol.OutcomeUnknown.Errorf("node %s stopped responding before it confirmed its removal; keep its data directory while 'pushctl nodes' on another node lists it", changed.Node)
 	}
 	if p.format != "table" {
 		return p.json(map[string]bool{"left": true})

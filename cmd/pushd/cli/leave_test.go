@@ -16,7 +16,7 @@ func TestLeaveSucceedsOnlyIfTheNodeWasRemoved(t *testing.T) {
 		want                  string
 	}{
 		{"removed", "n1", "left", exitOK, "has left and exited"},
-		{"crashed", "n1", "draining", exitUnreachable, "keep its data directory"},
+		{"crashed", "n1", "draining", exitUnhealthy, "keep its data directory"},
 		{"older release", "", "draining", exitOK, "has left and exited"},
 	} {
 		var gone atomic.Bool

@@ -169,7 +169,7 @@ func explain(err error) string {
 	switch {
 	case !errors.Is(err, client.ErrUnreachable):
 	case errors.Is(err, context.DeadlineExceeded) && (op == nil || op.Op != "dial"):
-		text += "\n'pushctl cluster status' shows whether enough nodes are up. An event may have been stored."
+		text += "\n'pushctl cluster status' shows whether enough nodes are up. If this was a publish, its event may have been stored."
 	default:
 		text += "\nIs it running? Start one with 'pushctl dev', or select another with --server or PUSHD_SERVER."
 	}

@@ -50,6 +50,9 @@ func runSubscribe(c *cli.Context, cl *client.Client, p *printer) error {
 	ctx, cancel := withTimeout(c)
 	defer cancel()
 	err := follow(ctx, c, cl, p)
+	if errors.Is(err, context.DeadlineExceeded) {
+		warnUnlessCurrent(c, cl)
+	}
 	switch {
 	case c.Context.Err() != nil:
 		return nil // asked to end
@@ -59,6 +62,16 @@ func runSubscribe(c *cli.Context, cl *client.Client, p *printer) error {
 		return nil
 	}
 	return err
+}
+
+// warnUnlessCurrent checks the node at the end of a subscription, because a stream from a node without a quorum is only quiet.
+func warnUnlessCurrent(c *cli.Context, cl *client.Client) {
+	ctx, cancel := context.WithTimeout(c.Context, search)
+	defer cancel()
+	page, err := cl.Read(ctx, client.ReadOptions{Topics: input.List(c.Args().Slice()...), After: "latest", Limit: 1})
+	if c.Context.Err() == nil && !page.UpToDate && (err == nil || exitCode(err) != exitDenied) {
+		warnf(c, "the node cannot confirm that it is current, so the output %s", staleRisk)
+	}
 }
 
 // follow prints what comes until there are as many events as asked for.
