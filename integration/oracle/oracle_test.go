@@ -54,6 +54,10 @@ func TestAReaderGetsEachEventOnceOrAnExactGap(t *testing.T) {
 	late := Reader{Ledger: l, Kept: r.Kept}
 	wantWrong(t, late.Event(Event{"t", "x", 22}), "keeps 10")
 	wantWrong(t, late.Event(Event{"t", "y", 21}), "")
+	slow := Reader{Ledger: l, Kept: r.Kept}
+	wantWrong(t, slow.Gap("t", 11, 21), "keeps 10")
+	wantWrong(t, slow.Gap("t", 11, 15), "")
+	wantWrong(t, slow.Gap("t", 17, 20), "16 was next")
 }
 
 func TestAWebhookSkipsNothingAndRepeatsLittle(t *testing.T) {

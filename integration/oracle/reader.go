@@ -28,9 +28,13 @@ func (r *Reader) Event(e Event) error {
 }
 
 // Gap takes word of lost events: they must be exactly those that the reader
-// lacks, and too many for the topic to keep.
+// lacks, and too many for the topic to keep. A reader that has had nothing yet
+// began at the earliest event that was kept then, which may have been removed since.
 func (r *Reader) Gap(topic string, from, to uint64) error {
 	want := r.last[topic] + 1
+	if len(r.last) == 0 && from > 1 {
+		want = from
+	}
 	if from != want || to < from {
 		return fmt.Errorf("a reader was told that offsets %d to %d of %s are gone where %d was next", from, to, topic, want)
 	}
