@@ -71,7 +71,7 @@ func (c *consumer) pull(chance *rand.Rand, limit int, wait time.Duration) (batch
 		return nil
 	}
 	for _, gap := range pulled.Gaps {
-		c.report(c.leases.Gap(gap.Topic, gap.From, gap.To))
+		c.noteGap(gap, call.Ended)
 	}
 	for _, e := range pulled.Events {
 		if e.ID != fmt.Sprint(e.Offset) || len(pulled.Events) > limit {
@@ -83,6 +83,16 @@ func (c *consumer) pull(chance *rand.Rand, limit int, wait time.Duration) (batch
 	}
 	c.witness.options.Counts.leases.Add(int64(len(batch)))
 	return batch
+}
+
+// noteGap records a gap. One without offsets, for a topic or the consumer's pattern, can cover any earlier event.
+func (c *consumer) noteGap(gap protocol.Gap, at time.Time) {
+	c.report(c.leases.Gap(gap.Topic, gap.From, gap.To))
+	for _, topic := range c.topics {
+		if gap.To == 0 && (gap.Topic == topic || gap.Topic == c.pattern) {
+			c.report(c.leases.Gap(topic, 1, c.witness.acks.SentBy(topic, at)))
+		}
+	}
 }
 
 // abandonPull is a worker that is killed while it waits. It never reads what it was given.
