@@ -1,9 +1,11 @@
 package webhook
 
 import (
+	"context"
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
 )
@@ -77,5 +79,22 @@ func TestNewTopicsCountThoughTheKeyComesAtTheSameTime(t *testing.T) {
 		c.publish("b", "x")
 		time.Sleep(time.Second)
 		wantStrings(t, "sent", c.network.bodies("a.example"), []string{"x"})
+	})
+}
+
+func TestAChangeOutlastsAnElectionOfTheCatalog(t *testing.T) {
+	o, elected := trusting, time.Time{}
+	o.RequireCurrent = func(ctx context.Context, what string) error {
+		time.Sleep(min(time.Until(elected), 2*time.Second)) // as long as a node waits for a leader
+		return broker.RequireCurrent(ctx, !time.Now().Before(elected), what)
+	}
+	testCluster(t, 1, o, func(t *testing.T, c *cluster) {
+		w := c.create(protocol.WebhookSpec{})
+		for outage, want := range map[time.Duration]protocol.Code{4500 * time.Millisecond: "", time.Minute: protocol.NoLeader} {
+			elected = time.Now().Add(outage)
+			if _, err := c.Pause(ctx, w.ID); protocol.CodeOf(err) != want {
+				t.Errorf("without a leader for %v: got %v, want the code %q", outage, err, want)
+			}
+		}
 	})
 }

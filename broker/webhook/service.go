@@ -196,8 +196,12 @@ func (d *Dispatcher) List(ctx context.Context, after string, limit int) (protoco
 // change replaces a registration by what edit makes of it. If somebody else changes it at the same time, edit is
 // called again with the newer one.
 func (d *Dispatcher) change(ctx context.Context, id string, edit func(w *catalog.Webhook) error) error {
+	began := time.Now()
 	for range changeTries {
 		w, err := d.findToAct(ctx, id)
+		for protocol.CodeOf(err) == protocol.NoLeader && time.Since(began) < takeUpTimeout && broker.Pause(ctx, pollPeriod) {
+			w, err = d.findToAct(ctx, id) // a change may be the second half of a replay, so it outlasts an election
+		}
 		if err != nil {
 			return err
 		}
