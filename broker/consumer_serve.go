@@ -10,6 +10,7 @@ import (
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/leaders"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -50,12 +51,21 @@ type consumerRequest struct {
 }
 
 // Consumer sends a query to the partition's leader, on whatever node that is. It tries again after failures, so the
-// leader may get a query twice. With [AllowStale], any replica serves a query that changes nothing.
+// leader may get a query twice. With [AllowStale], a query that changes nothing falls back to any replica.
 func (b *Broker) Consumer(ctx context.Context, q ConsumerQuery) (ConsumerInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
-	defer cancel()
 	stale := ctx.Value(allowStale{}) != nil && !q.Begin && !q.Delete
-	req, err := json.Marshal(consumerRequest{q, stale})
+	if stale {
+		if info, err := b.askConsumer(ctx, leaders.Timeout, consumerRequest{q, false}); err == nil {
+			return info, nil
+		}
+	}
+	return b.askConsumer(ctx, publishTimeout, consumerRequest{q, stale})
+}
+
+func (b *Broker) askConsumer(ctx context.Context, timeout time.Duration, q consumerRequest) (ConsumerInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	req, err := json.Marshal(q)
 	if err != nil {
 		return ConsumerInfo{}, protocol.Internal.Errorf("query a consumer: %v", err)
 	}
