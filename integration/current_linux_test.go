@@ -51,12 +51,16 @@ func TestNodesThatReplayTheirLogsServeNothingStale(t *testing.T) {
 		})
 	}
 	asking.Wait()
+	nodes[2].waitReady()
+	nodes[0].kill()
+	nodes[1].kill()
+	wantStaleStateMarked(t, nodes[2])
+}
 
+// wantStaleStateMarked reads through a node that has lost its quorum.
+func wantStaleStateMarked(t *testing.T, survivor *process) {
 	t.Run("a survivor saves a backup only with --stale", func(t *testing.T) {
-		nodes[2].waitReady()
-		nodes[0].kill()
-		nodes[1].kill()
-		save := []string{"snapshot", "save", filepath.Join(t.TempDir(), "backup"), "--server", nodes[2].url(""), "--output", "json"}
+		save := []string{"snapshot", "save", filepath.Join(t.TempDir(), "backup"), "--server", survivor.url(""), "--output", "json"}
 		if _, stderr, code := pushd(t, nil, save...); code == 0 || !strings.Contains(stderr, "--stale") {
 			t.Errorf("got exit code %d and %q, want a failure that names --stale", code, stderr)
 		}
@@ -65,14 +69,14 @@ func TestNodesThatReplayTheirLogsServeNothingStale(t *testing.T) {
 		}
 	})
 	t.Run("subscribe through a survivor warns at its end", func(t *testing.T) {
-		_, stderr, code := pushd(t, nil, "subscribe", "room", "--after", "-1", "--timeout", "10s", "--server", nodes[2].url(""))
+		_, stderr, code := pushd(t, nil, "subscribe", "room", "--after", "-1", "--timeout", "10s", "--server", survivor.url(""))
 		if code != 0 || !strings.Contains(stderr, staleWarning) {
 			t.Errorf("got exit code %d and %q, want 0 and a warning", code, stderr)
 		}
 	})
 	t.Run("history through a survivor warns", func(t *testing.T) {
 		for _, before := range []string{"latest", "39000"} {
-			got, stderr, code := pushd(t, nil, "history", "room", "--before", before, "--limit", "1", "--server", nodes[2].url(""))
+			got, stderr, code := pushd(t, nil, "history", "room", "--before", before, "--limit", "1", "--server", survivor.url(""))
 			if code != 0 || got != "1\n" || !strings.Contains(stderr, staleWarning) {
 				t.Errorf("before %s: got exit code %d, %q and %q, want an event and a warning", before, code, got, stderr)
 			}

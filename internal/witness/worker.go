@@ -85,12 +85,13 @@ func (c *consumer) pull(chance *rand.Rand, limit int, wait time.Duration) (batch
 	return batch
 }
 
-// noteGap records a gap. One without offsets, for a topic or the consumer's pattern, can cover any earlier event.
+// noteGap records a gap. One without offsets, for a topic or the consumer's pattern, can cover any event that a later
+// one may have displaced.
 func (c *consumer) noteGap(gap protocol.Gap, at time.Time) {
 	c.report(c.leases.Gap(gap.Topic, gap.From, gap.To))
 	for _, topic := range c.topics {
 		if gap.To == 0 && (gap.Topic == topic || gap.Topic == c.pattern) {
-			c.report(c.leases.Gap(topic, 1, c.witness.acks.SentBy(topic, at)))
+			c.report(c.leases.Gap(topic, 1, max(c.witness.acks.SentBy(topic, at), 1)-1))
 		}
 	}
 }
