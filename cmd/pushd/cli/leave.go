@@ -24,7 +24,7 @@ func leaveCommand() *cli.Command {
 // leave asks the node, and waits until it has reported its removal and stopped responding.
 func leave(c *cli.Context, cl *client.Client, p *printer) error {
 	if servers, _ := serverURLs(c); len(servers) > 1 { // whichever responded first would be removed
-		return &usage{"--server must name only the node that is to leave; or remove it by name with 'pushctl cluster rm NODE'", helpFor(c)}
+		return &usage{"--server or PUSHD_SERVER must name only the node that is to leave; or remove it by name with 'pushctl cluster rm NODE'", helpFor(c)}
 	}
 	ctx, cancel := withTimeout(c)
 	defer cancel()
