@@ -181,7 +181,7 @@ func TestClusterStatusSaysHowManyNodesMayBeLostAndNamesTheMissing(t *testing.T) 
 		return err
 	})
 	out := status(nodes[2])
-	if !strings.Contains(out, "node n1 is down") || !strings.Contains(out, "the nodes that hold it: n1, n2, n3") {
+	if !strings.Contains(out, "node n1 is down") || !strings.Contains(out, "the catalog has no leader; a majority of n1, n2, n3") {
 		t.Errorf("alone: got %q, want the others' names", out)
 	}
 }
