@@ -45,7 +45,7 @@ TOOLS = chromium:chromium nginx:nginx haproxy:haproxy promtool:prometheus nft:nf
         gcc:build-essential git:git /usr/sbin/pgbouncer:pgbouncer
 
 # Runs go test and ends with a list of the skipped tests and their reasons.
-GOTEST = $(GO) run gotest.tools/gotestsum --format standard-quiet --format-hide-empty-pkg -- -vet=off -timeout 40m -exec 'env -u GOGC'
+GOTEST = $(GO) run gotest.tools/gotestsum --format standard-quiet --format-hide-empty-pkg -- -vet=off -timeout 40m -count=1
 # The slowest come first, so that they do not finish alone.
 PACKAGES = ./edge ./cmd/pushd/node $$($(GO) list ./... | grep -v /integration$$)
 
@@ -90,8 +90,7 @@ check:
 	@test -z "$$($(GOFUMPT) -l .)" || { echo "gofumpt would change:"; $(GOFUMPT) -l .; exit 1; }
 	$(GO) test -short -p 4 ./...
 
-# What computes is nice to the real processes, which have to answer in time. Linters trade memory for CPU.
-test: export GOGC = 400
+# What computes is nice to the real processes, which have to answer in time.
 test: build
 	@$(MAKE) --no-print-directory -j test-processes test-packages vet apidiff race-compile
 	@$(MAKE) --no-print-directory race
@@ -114,6 +113,9 @@ race-compile:
 race:
 	@if $(HAS_CC); then CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 PUSHD_ROUNDS=1 $(GOTEST) -race -short -p 3 -skip '$(BULK_TESTS)' $(PACKAGES); \
 	else echo "race detector skipped: it needs a C compiler (make deps installs one)"; test -z "$$CI"; fi
+
+# Linters trade memory for CPU.
+vet apidiff: export GOGC = 400
 
 # Compares the exported API with that of each release that has an api.gz.
 apidiff:
