@@ -102,7 +102,12 @@ func TestASlowReaderGetsNoRightToOlderEvents(t *testing.T) {
 	if n := len(s.get("/v1/events?topic=done&wait=10s", bearer(all)...).page().Events); n != 1 {
 		t.Fatalf("got %d events, want the one that follows the unsubscribe", n)
 	}
-	for c.push().Gap == nil {
+	for gap, published := false, false; !gap || !published; { // in either order
+		m := c.push()
+		gap, published = gap || m.Gap != nil, published || m.Published != nil
+		if m.Event != nil && m.Event.Topic != "flood" {
+			t.Fatalf("got %s, want no older event", m.Event.Data)
+		}
 	}
 	s.publishAs(all, "a", "new")
 	e := c.event()
