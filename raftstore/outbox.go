@@ -51,12 +51,12 @@ func (o *outbox) add(build func(dst []byte) []byte) error {
 }
 
 // whenRoom calls send once a frame of any size fits, or the connection has ended. Callers take turns, so that the appends
-// of many groups cannot overflow the queue together. It returns false without the call if ctx ends first.
-func (o *outbox) whenRoom(ctx context.Context, send func()) bool {
+// of many groups cannot overflow the queue together. It does not call send if ctx ends first.
+func (o *outbox) whenRoom(ctx context.Context, send func()) {
 	select {
 	case o.turn <- struct{}{}:
 	case <-ctx.Done():
-		return false
+		return
 	}
 	defer func() { <-o.turn }()
 	for o.queued() > peerBacklogBytes { // the end of the connection empties the queue
@@ -64,11 +64,10 @@ func (o *outbox) whenRoom(ctx context.Context, send func()) bool {
 		case <-o.room:
 		case <-o.gone:
 		case <-ctx.Done():
-			return false
+			return
 		}
 	}
 	send()
-	return true
 }
 
 func (o *outbox) queued() int {
