@@ -47,9 +47,9 @@ TOOLS = chromium:chromium nginx:nginx haproxy:haproxy promtool:prometheus nft:nf
 # Runs go test and ends with a list of the skipped tests and their reasons.
 GOTEST = $(GO) run gotest.tools/gotestsum --format standard-quiet --format-hide-empty-pkg -- -vet=off -timeout 40m -count=1
 # The slowest come first, so that they do not finish alone.
-PACKAGES = ./edge ./cmd/pushd/node $$($(GO) list ./... | grep -v /integration$$)
+PACKAGES = ./edge ./cmd/pushd/node ./cmd/pushd/cli ./broker/webhook ./raftstore $$($(GO) list ./... | grep -v /integration$$)
 
-.PHONY: run example build install release check test test-processes test-packages race race-compile apidiff lint-js journeys vet deps bench growth scale compare fleet fuzz chaos teeth soak
+.PHONY: run example build install release check test test-compile test-processes test-packages race race-compile apidiff lint-js journeys vet deps bench growth scale compare fleet fuzz chaos teeth soak
 
 run: build
 	./bin/pushctl dev
@@ -91,9 +91,14 @@ check:
 	$(GO) test -short -p 4 ./...
 
 # What computes is nice to the real processes, which have to answer in time.
-test: build
+test: test-compile
 	@$(MAKE) --no-print-directory -j test-processes test-packages vet apidiff race-compile
 	@$(MAKE) --no-print-directory race
+
+# Commands that start together would each compile what they share.
+test-compile: build
+	@$(GO) list -export -deps -test ./... >/dev/null
+	@$(GO) list -export -deps tool >/dev/null
 
 test-processes:
 	$(GOTEST) ./integration
