@@ -91,12 +91,12 @@ check:
 	$(GO) test -short -p 4 ./...
 
 # What computes is nice to the real processes, which have to answer in time.
-test: test-compile
+test: test-compile build
 	@$(MAKE) --no-print-directory -j test-processes test-packages vet apidiff race-compile
 	@$(MAKE) --no-print-directory race
 
 # Commands that start together would each compile what they share.
-test-compile: build
+test-compile:
 	@$(GO) list -export -deps -test ./... >/dev/null
 	@$(GO) list -export -deps tool >/dev/null
 
