@@ -119,8 +119,8 @@ func (c Consumers) Put(ctx context.Context, name string, spec protocol.ConsumerS
 	if err != nil {
 		return v, false, err
 	}
-	if v, err = c.Get(ctx, name); err != nil { // a partition cannot be asked, but the change is stored
-		return describeConsumer(w), created, nil
+	if v, err = c.afterChange(ctx, name); err != nil { // it was deleted since
+		v = describeConsumer(w)
 	}
 	return v, created, nil
 }
@@ -142,14 +142,14 @@ func (c Consumers) create(ctx context.Context, w *catalog.Webhook, after string,
 			return false, err
 		}
 	}
-	err = Registry{d}.add(ctx, w, after)
-	if other := d.node.NewestCatalog(ctx).Consumer(name); err != nil && other != nil && other.ID != w.ID {
-		return false, nil // the sweep removes what add has left
+	if err := (Registry{d}).add(ctx, w, after); err != nil {
+		if other := d.node.NewestCatalog(ctx).Consumer(name); other != nil && other.ID != w.ID {
+			return false, nil // the sweep removes what add has left
+		}
+		return false, err
 	}
-	if err == nil {
-		c.spread(ctx, w.ID, w.Revision)
-	}
-	return err == nil, err
+	c.spread(ctx, w.ID, w.Revision)
+	return true, nil
 }
 
 func (c Consumers) update(ctx context.Context, wanted *catalog.Webhook) error {
@@ -253,7 +253,7 @@ func (c Consumers) actAndGet(ctx context.Context, name string, operation func(ct
 	if err != nil {
 		return protocol.Consumer{}, err
 	}
-	return c.Get(ctx, name)
+	return c.afterChange(ctx, name)
 }
 
 // DeadLetters reads a page of a consumer's dead letters, as [Registry.DeadLetters] does.

@@ -29,6 +29,19 @@ func (c Consumers) Get(ctx context.Context, name string) (protocol.Consumer, err
 	return c.inspect(ctx, w)
 }
 
+// afterChange is [Dispatcher.afterChange] for a consumer.
+func (c Consumers) afterChange(ctx context.Context, name string) (protocol.Consumer, error) {
+	w := c.d.node.Catalog().Consumer(name)
+	if w == nil {
+		return protocol.Consumer{}, errNoSuchConsumer(name)
+	}
+	v, err := c.inspect(ctx, w)
+	if err != nil {
+		v.StateReason = unknownLag
+	}
+	return v, nil
+}
+
 func inspection(w *catalog.Webhook) broker.ConsumerQuery {
 	return broker.ConsumerQuery{ID: w.ID, Also: consumerIDs(w)[2:], Topics: w.Spec.Topics, Inspect: true}
 }

@@ -18,7 +18,7 @@ func (r Registry) Redeliver(ctx context.Context, id, after string) (protocol.Web
 	if err := r.redeliver(ctx, id, after); err != nil {
 		return protocol.Webhook{}, err
 	}
-	return r.Get(ctx, id)
+	return r.afterChange(ctx, id)
 }
 
 func (d *Dispatcher) redeliver(ctx context.Context, id, after string) error {

@@ -48,7 +48,7 @@ func (d *Dispatcher) Replay(ctx context.Context, id, after string) (protocol.Web
 			return protocol.Webhook{}, err
 		}
 		if started {
-			return d.Get(ctx, id)
+			return d.afterChange(ctx, id)
 		}
 		if !broker.Pause(ctx, rand.N(findPeriod<<try)) {
 			return protocol.Webhook{}, ctx.Err()

@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,6 +96,45 @@ func TestAChangeOutlastsAnElectionOfTheCatalog(t *testing.T) {
 			if _, err := c.Pause(ctx, w.ID); protocol.CodeOf(err) != want {
 				t.Errorf("without a leader for %v: got %v, want the code %q", outage, err, want)
 			}
+		}
+	})
+}
+
+// A client repeats a request that was refused, and a repeated replay delivers everything once more.
+func TestAStoredChangeIsNotRefusedAfterwards(t *testing.T) {
+	o, lost := trusting, func() bool { return false }
+	o.RequireCurrent = func(ctx context.Context, what string) error { return broker.RequireCurrent(ctx, !lost(), what) }
+	testCluster(t, 1, o, func(t *testing.T, c *cluster) {
+		id := c.create(protocol.WebhookSpec{}).ID
+		loseLeaderAfter := func(changes uint64) {
+			last := c.catalog.Current().Webhook(id).Revision + changes
+			lost = func() bool { return c.catalog.Current().Webhook(id).Revision >= last }
+		}
+		loseLeaderAfter(2)
+		if _, err := c.Replay(ctx, id, "earliest"); err != nil {
+			t.Errorf("replay: %v", err)
+		}
+		loseLeaderAfter(1)
+		if w, err := c.Patch(ctx, id, protocol.WebhookPatch{Description: new("new")}); err != nil || w.Description != "new" {
+			t.Errorf("patch: got %+v, %v", w, err)
+		}
+		loseLeaderAfter(1)
+		c.broker.ClosePartition(0)
+		if w, err := c.Pause(ctx, id); err != nil || w.State != protocol.WebhookPaused || !strings.Contains(w.StateReason, "lag is unknown") {
+			t.Errorf("pause without a partition's leader: got %+v, %v, want it paused with an unknown lag", w, err)
+		}
+	})
+}
+
+func TestAStoredReplayOfAConsumerIsNotRefusedAfterwards(t *testing.T) {
+	testWorkers(t, 1, protocol.ConsumerSpec{}, func(t *testing.T, w *workers) {
+		before := w.catalog.Current().Consumer("jobs").Revision
+		n := w.start(Options{Self: "other", Call: w.call, RequireCurrent: func(ctx context.Context, what string) error {
+			return broker.RequireCurrent(ctx, w.catalog.Current().Consumer("jobs").Revision < before+2, what)
+		}})
+		n.leads.Store(false)
+		if got, err := ConsumersOf(n.d).Replay(ctx, "jobs", "earliest"); err != nil || got.Name != "jobs" {
+			t.Errorf("got %+v, %v", got, err)
 		}
 	})
 }

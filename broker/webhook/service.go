@@ -143,7 +143,22 @@ func (d *Dispatcher) Get(ctx context.Context, id string) (protocol.Webhook, erro
 	return d.inspect(ctx, w)
 }
 
-// inspect describes a webhook with what all nodes know of it.
+// afterChange describes a webhook whose change is stored. It needs no leader, because clients repeat a refused request.
+func (d *Dispatcher) afterChange(ctx context.Context, id string) (protocol.Webhook, error) {
+	w := d.node.Catalog().Webhook(id)
+	if w == nil {
+		return protocol.Webhook{}, errNoSuchWebhook(id)
+	}
+	v, err := d.inspect(ctx, w)
+	if err != nil {
+		v.StateReason = strings.TrimPrefix(v.StateReason+"; "+unknownLag, "; ")
+	}
+	return v, nil
+}
+
+const unknownLag = "the change is stored, but the lag is unknown because a partition did not respond"
+
+// inspect describes a webhook with what all nodes know of it. With an error, it returns the registration alone.
 func (d *Dispatcher) inspect(ctx context.Context, w *catalog.Webhook) (protocol.Webhook, error) {
 	v := describe(w)
 	list, err := d.everywhere(ctx, broker.ConsumerQuery{ID: w.ID, Also: consumerIDs(w)[2:], Topics: w.Spec.Topics})
@@ -229,7 +244,7 @@ func (d *Dispatcher) changeAndGet(ctx context.Context, id string, edit func(w *c
 	if err := d.change(ctx, id, edit); err != nil {
 		return protocol.Webhook{}, err
 	}
-	return d.Get(ctx, id)
+	return d.afterChange(ctx, id)
 }
 
 // Patch changes what the owner decides. When it returns, events that are published from then on meet the changed
@@ -257,7 +272,7 @@ func (d *Dispatcher) Patch(ctx context.Context, id string, p protocol.WebhookPat
 	if err != nil {
 		return protocol.Webhook{}, err
 	}
-	return d.Get(ctx, id)
+	return d.afterChange(ctx, id)
 }
 
 // Pause stops deliveries. Events wait.
@@ -298,7 +313,6 @@ func (d *Dispatcher) RotateSecret(ctx context.Context, id, text string) (protoco
 		return protocol.Webhook{}, err
 	}
 	var made secret
-	var changed *catalog.Webhook
 	err = d.change(ctx, id, func(w *catalog.Webhook) error {
 		t, err := newTarget(w, key)
 		if err != nil || len(t.secrets) == 0 {
@@ -314,18 +328,15 @@ func (d *Dispatcher) RotateSecret(ctx context.Context, id, text string) (protoco
 		if err != nil {
 			return err
 		}
-		w.Secrets, changed = rotate(w.Secrets, sealed, d.now()), w
+		w.Secrets = rotate(w.Secrets, sealed, d.now())
 		return nil
 	})
 	if err != nil {
 		return protocol.Webhook{}, err
 	}
-	v, err := d.Get(ctx, id)
-	if err != nil { // a partition can't be asked; but the secret is told only now
-		v = describe(changed)
-	}
+	v, err := d.afterChange(ctx, id)
 	v.Secret, v.PublicKey = made.text, made.public()
-	return v, nil
+	return v, err
 }
 
 // rotate adds a secret in front. The others end within a day.
