@@ -50,8 +50,8 @@ func runSubscribe(c *cli.Context, cl *client.Client, p *printer) error {
 	ctx, cancel := withTimeout(c)
 	defer cancel()
 	err := follow(ctx, c, cl, p)
-	if errors.Is(err, context.DeadlineExceeded) {
-		warnUnlessCurrent(c, cl)
+	if errors.Is(err, context.DeadlineExceeded) && mayBeBehind(c.Context, cl, input.List(c.Args().Slice()...)) {
+		warnf(c, "the node cannot confirm that it is current, so the output %s", staleRisk)
 	}
 	switch {
 	case c.Context.Err() != nil:
@@ -64,14 +64,15 @@ func runSubscribe(c *cli.Context, cl *client.Client, p *printer) error {
 	return err
 }
 
-// warnUnlessCurrent checks the node at the end of a subscription, because a stream from a node without a quorum is only quiet.
-func warnUnlessCurrent(c *cli.Context, cl *client.Client) {
-	ctx, cancel := context.WithTimeout(c.Context, search)
+// mayBeBehind checks the node at the end of a subscription, because a stream from a node without a quorum is only quiet.
+func mayBeBehind(ctx context.Context, cl *client.Client, topics []string) bool {
+	limited, cancel := context.WithTimeout(ctx, search)
 	defer cancel()
-	page, err := cl.Read(ctx, client.ReadOptions{Topics: input.List(c.Args().Slice()...), After: "latest", Limit: 1})
-	if c.Context.Err() == nil && !page.UpToDate && (err == nil || exitCode(err) != exitDenied) {
-		warnf(c, "the node cannot confirm that it is current, so the output %s", staleRisk)
+	page, err := cl.Read(limited, client.ReadOptions{Topics: topics, After: "latest", Limit: 1})
+	if err != nil {
+		return ctx.Err() == nil && slices.Contains([]int{exitUnhealthy, exitUnreachable, exitTimedOut}, exitCode(err))
 	}
+	return !page.UpToDate && len(page.Events) == 0 // a full page is never up to date
 }
 
 // follow prints what comes until there are as many events as asked for.
@@ -122,9 +123,15 @@ func follow(ctx context.Context, c *cli.Context, cl *client.Client, p *printer) 
 
 // subscribe fails if --timeout ends before a server has accepted the subscription. Later, that is a normal end.
 func subscribe(ctx context.Context, cl *client.Client, o client.SubscribeOptions) (*client.Subscription, error) {
+	reason := client.ErrUnreachable
+	o.OnDisconnect = func(err error) {
+		if refusal, ok := errors.AsType[*protocol.Error](err); ok {
+			reason = refusal
+		}
+	}
 	sub, err := cl.Subscribe(ctx, o)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%w: none accepted the subscription before --timeout", client.ErrUnreachable)
+		err = fmt.Errorf("not subscribed before --timeout: %w", reason)
 	}
 	return sub, err
 }

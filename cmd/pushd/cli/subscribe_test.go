@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/pushd/pushd/protocol/client"
+)
+
+type fixedResponse struct {
+	status int
+	body   string
+}
+
+func (f fixedResponse) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	if f.status != http.StatusOK {
+		w.Header().Set("Content-Type", "application/problem+json")
+	}
+	w.WriteHeader(f.status)
+	_, _ = io.WriteString(w, f.body)
+}
+
+var noLeader = fixedResponse{503, `{"status":503,"code":"no_leader","detail":"no quorum"}`}
+
+func TestSubscribeReportsTheRefusalThatOutlastedItsTimeout(t *testing.T) {
+	server := httptest.NewServer(noLeader)
+	defer server.Close()
+	_, talk, code := runWithInput("", "subscribe a --via poll --timeout 3s --server "+server.URL)
+	if code != exitUnhealthy || !strings.Contains(talk, "no quorum") {
+		t.Errorf("got exit %d and %q, want %d and the server's reason", code, talk, exitUnhealthy)
+	}
+}
+
+func TestSubscribeWarnsOnlyOfANodeThatIsNotCurrent(t *testing.T) {
+	for response, want := range map[fixedResponse]bool{
+		{200, `{"events":[],"cursor":"c","up_to_date":true}`}:                          false,
+		{200, `{"events":[],"cursor":"c","up_to_date":false}`}:                         true,
+		{200, `{"events":[{"topic":"a","offset":1}],"cursor":"c","up_to_date":false}`}: false,
+		{403, `{"status":403,"code":"forbidden"}`}:                                     false,
+		{429, `{"status":429,"code":"too_many_requests"}`}:                             false,
+		noLeader: true,
+	} {
+		server := httptest.NewServer(response)
+		cl, err := client.New(client.Options{Servers: []string{server.URL}, ConnectTimeout: search})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := mayBeBehind(t.Context(), cl, []string{"a"}); got != want {
+			t.Errorf("%v: got %v, want %v", response, got, want)
+		}
+		cl.Close()
+		server.Close()
+	}
+}
