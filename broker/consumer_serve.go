@@ -54,7 +54,7 @@ type consumerRequest struct {
 // leader may get a query twice. With [AllowStale], a query that changes nothing falls back to any replica.
 func (b *Broker) Consumer(ctx context.Context, q ConsumerQuery) (ConsumerInfo, error) {
 	stale := ctx.Value(allowStale{}) != nil && !q.Begin && !q.Delete
-	if stale {
+	if leader, known := b.leaders.Leader(q.Partition); stale && known && !b.leaders.IsSilent(q.Partition, leader) {
 		if info, err := b.askConsumer(ctx, leaders.Timeout, consumerRequest{q, false}); err == nil {
 			return info, nil
 		}

@@ -248,22 +248,50 @@ func TestANodeThatIsCutOffIsNotReady(t *testing.T) {
 
 func TestAttemptsSayThatANodeDidNotRespond(t *testing.T) {
 	inSim(t, func(t *testing.T, s *sim) {
-		s.edges = true
 		s.found()
-		s.start(simFounders)
-		s.within(time.Minute, "the cluster whole", s.whole)
-		hook, err := s.node(0).webhooks.Create(t.Context(), protocol.WebhookSpec{URL: "http://" + webhookAt + "/", Topics: []string{"a"}})
+		time.Sleep(5 * time.Second)
+		cut, other := (s.leader()+1)%simFounders, s.leader()
+		hook, err := s.node(other).webhooks.Create(t.Context(), protocol.WebhookSpec{URL: "http://" + webhookAt + "/", Topics: []string{"a"}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, frozen := range []bool{false, true} {
-			if frozen {
-				s.Freeze(simFounders)
-				defer s.Thaw(simFounders)
+		want := func(when string, incomplete bool) {
+			for _, node := range []int{other, cut} {
+				status, body := s.getAt(node, "/v1/webhooks/"+hook.ID+"/attempts?stale=1")
+				if status != http.StatusOK || bytes.Contains(body, []byte(`"incomplete":true`)) != incomplete {
+					t.Errorf("%s, at node %d: got %d %s, want incomplete %v", when, node, status, body, incomplete)
+				}
 			}
-			if status, body := s.getAt(0, "/v1/webhooks/"+hook.ID+"/attempts"); status != http.StatusOK || bytes.Contains(body, []byte(`"incomplete":true`)) != frozen {
-				t.Errorf("with a frozen node %v: got %d %s", frozen, status, body)
+		}
+		want("before the cut", false)
+		s.net.Cut([]string{host(cut)}, s.others(cut))
+		want("right after the cut", true)
+		time.Sleep(30 * time.Second)
+		want("after gossip has declared the other side dead", true)
+	})
+}
+
+func TestAStaleListDoesNotWaitForALeaderPerWebhook(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.found()
+		time.Sleep(5 * time.Second)
+		for range 100 {
+			if _, err := s.node(0).webhooks.Create(t.Context(), protocol.WebhookSpec{URL: "http://" + webhookAt + "/", Topics: []string{"a"}}); err != nil {
+				t.Fatal(err)
 			}
+		}
+		time.Sleep(time.Second)
+		s.net.Cut([]string{host(0)}, s.others(0))
+		time.Sleep(15 * time.Second)
+		took := func(limit string) time.Duration {
+			began := time.Now()
+			if status, body := s.getAt(0, "/v1/webhooks?stale=1&limit="+limit); status != http.StatusOK {
+				t.Fatalf("got %d %s", status, body)
+			}
+			return time.Since(began)
+		}
+		if one, all := took("1"), took("100"); all > one+100*time.Millisecond {
+			t.Errorf("one webhook took %v of simulated time, and 100 took %v", one, all)
 		}
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cluster"
+	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/internal/internode"
 	"github.com/pushd/pushd/protocol/input"
@@ -142,7 +143,14 @@ func (w *webhooks) Barrier(ctx context.Context, partition uint16) error {
 func (w *webhooks) Ask(ctx context.Context, req []byte) [][]byte {
 	others := slices.DeleteFunc(living(w.n.gossip.Nodes()), func(n cluster.Node) bool { return n.ID == w.n.dir.NodeID })
 	answers := w.n.ask(ctx, askTimeout, others, methodWebhooks, req)
-	return append(answers, make([][]byte, len(others)-len(answers))...)
+	silent := len(others) - len(answers)
+	for id, entry := range w.Catalog().Nodes { // a storage node that gossip has given up may be cut off, and still deliver
+		asked := slices.ContainsFunc(others, func(n cluster.Node) bool { return n.ID == id })
+		if !asked && id != w.n.dir.NodeID && entry.Role != placement.RoleEdge {
+			silent++
+		}
+	}
+	return append(answers, make([][]byte, silent)...)
 }
 
 func (w *webhooks) call(ctx context.Context, node string, req []byte) ([]byte, error) {
