@@ -182,5 +182,6 @@ func (s *site) waitStats(what string, ok func(Stats) bool) {
 		if time.Since(began) > deadline {
 			s.t.Fatalf("never got %s: %+v", what, s.Stats())
 		}
+		time.Sleep(time.Since(began) / 10) // a long wait must not take a core
 	}
 }
