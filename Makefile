@@ -4,7 +4,7 @@
 # make release static binaries for Linux and macOS and the npm tarball below dist/, with checksums; two runs give the same bytes
 # make check   quick tests, for use after every edit: no real processes
 # make test    every gate and every test
-# make race    the quick tests under the race detector; part of make test
+# make race    the quick tests of concurrent packages under the race detector; part of make test
 # make lint-js ESLint and strict tsc on the JavaScript; part of make test
 # make journeys everything that a user can do, with every flag: integration/testdata/journeys.txt
 # make deps    installs what some tests need beside Go (Debian, Ubuntu)
@@ -109,14 +109,22 @@ test-packages:
 # These check sizes and costs with much data, which is slow under the race detector. test-packages runs them.
 BULK_TESTS = TopicWithOneEventTakes|LastEventsAreExactForAny|EveryPageEqualsAPlainScan|AHostileAnswer|ProgressCostsLess|AnOutageCostsProbes|AnswersThatNobodyReads|EverySettingWithASecret|UnderAMemoryCap
 
+# A race needs two goroutines, so these are the packages whose code or tests start one. test-packages runs the others.
+STARTS_GOROUTINE = (^[[:space:]]*|\{ )go |\.(Go|Parallel|AfterFunc)\(|httptest\.New[A-Za-z]*Server|synctest\.|broker\.New\(
+RACE_PACKAGES = $$(grep -lE '$(STARTS_GOROUTINE)' $$($(GO) list -f '.{{slice .ImportPath (len .Module.Path)}}/*.go' $(PACKAGES)) | sed 's,/[^/]*$$,,' | uniq)
+
+# Flags that save compile time on modules whose code hardly runs.
+unoptimized = $(foreach module,$1,'-gcflags=$(module)/...=-N -l -dwarf=false')
+RACE = -race $(call unoptimized,github.com/jackc github.com/miekg github.com/prometheus go.opentelemetry.io google.golang.org golang.org/x/text)
+
 HAS_CC = command -v "$$($(GO) env CC | cut -d' ' -f1)" >/dev/null
 
 # Uses the time in which the other tests wait.
 race-compile:
-	@if $(HAS_CC); then CGO_ENABLED=1 nice -n 19 $(GO) list -race -export -deps -test $(PACKAGES) >/dev/null; fi
+	@if $(HAS_CC); then CGO_ENABLED=1 nice -n 19 $(GO) list $(RACE) -export -deps -test $(RACE_PACKAGES) >/dev/null; fi
 
 race:
-	@if $(HAS_CC); then CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 PUSHD_ROUNDS=1 $(GOTEST) -race -short -p 3 -skip '$(BULK_TESTS)' $(PACKAGES); \
+	@if $(HAS_CC); then CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 PUSHD_ROUNDS=1 $(GOTEST) $(RACE) -short -p 3 -skip '$(BULK_TESTS)' $(RACE_PACKAGES); \
 	else echo "race detector skipped: it needs a C compiler (make deps installs one)"; test -z "$$CI"; fi
 
 # Linters trade memory for CPU.
@@ -139,9 +147,6 @@ lint-js:
 journeys:
 	PUSHD_JOURNEYS=all $(GO) test -count=1 -run 'Journey' -v ./integration
 
-# go vet compiles these, but needs no optimized code.
-PEER_MODULES = nats-io centrifugal redis maypok86
-
 vet:
 	@test -z "$$($(GOFUMPT) -l .)" || { echo "gofumpt would change:"; $(GOFUMPT) -l .; exit 1; }
 	$(GO) vet ./...
@@ -149,7 +154,7 @@ vet:
 	nice -n 5 $(STATICCHECK) ./...
 	@test -z "$$(nice -n 5 $(DEADCODE) -test ./...)" || { echo "dead code:"; $(DEADCODE) -test ./...; exit 1; }
 	$(GO) mod tidy -diff
-	cd integration/peers && $(GO) vet $(foreach p,$(PEER_MODULES),'-gcflags=github.com/$p/...=-N -l -dwarf=false') ./...
+	cd integration/peers && $(GO) vet $(call unoptimized,$(addprefix github.com/,nats-io centrifugal redis maypok86)) ./...
 
 deps:
 	@missing=; for t in $(TOOLS); do command -v $${t%%:*} >/dev/null || missing="$$missing $${t#*:}"; done; \
