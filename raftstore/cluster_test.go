@@ -84,6 +84,17 @@ func (e *echo) Restore(state io.Reader, dir string) error {
 	return nil
 }
 
+func (e *echo) copiesOf(data string) (n int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, entry := range e.applied {
+		if string(entry) == data {
+			n++
+		}
+	}
+	return n
+}
+
 // wait returns once n entries are there.
 func (e *echo) wait(t testing.TB, n int) {
 	t.Helper()
@@ -369,13 +380,19 @@ func (c *cluster) propose(group uint16, data string) {
 	c.t.Helper()
 	for range 50 {
 		n := c.leader(group)
+		before := n.machines[group].copiesOf(data)
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		_, err := n.groups[group].Propose(ctx, []byte(data))
+		late := ctx.Err() != nil
 		cancel()
-		if err == nil {
+		switch {
+		case err == nil:
 			return
-		}
-		if !errors.Is(err, ErrNotLeader) {
+		case errors.Is(err, ErrOutcomeUnknown) && !late: // a busy machine can cause a second election; its winner knows
+			if c.leader(group).machines[group].copiesOf(data) > before {
+				return
+			}
+		case !errors.Is(err, ErrNotLeader):
 			c.t.Fatalf("propose %q: %v", data, err)
 		}
 	}
