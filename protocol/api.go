@@ -112,7 +112,15 @@ type Policy struct {
 	MaxEvents uint64 `json:"max_events,omitempty"`
 	MaxBytes  uint64 `json:"max_bytes,omitempty"`
 	Presence  string `json:"presence,omitempty"` // off, on or log
+	// WhenFull says what MaxEvents and MaxBytes do to events that a consumer has not finished. "" means [WhenFullDrop].
+	WhenFull string `json:"when_full,omitempty"`
 }
+
+// The values of [Policy.WhenFull].
+const (
+	WhenFullDrop   = "drop"   // the oldest events are removed
+	WhenFullReject = "reject" // they are kept, and publishes get [BacklogFull]
+)
 
 // PolicyList is the answer to GET /v1/policies.
 type PolicyList struct {

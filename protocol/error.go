@@ -63,6 +63,7 @@ const (
 	HeadTooLarge       Code = "head_too_large"       // 431: the request's line and headers are too long
 	TooManyRequests    Code = "too_many_requests"    // 429
 	TooManyConnections Code = "too_many_connections" // 429: from one address, or to the node
+	BacklogFull        Code = "backlog_full"         // 429: the topic's unfinished events have reached their bound; nothing was stored
 	Internal           Code = "internal"             // 500: a bug in pushd
 	NotImplemented     Code = "not_implemented"      // 501: a transfer encoding other than chunked
 	NoLeader           Code = "no_leader"            // 503: the partition has no leader at the moment; nothing was stored
@@ -106,7 +107,7 @@ func (c Code) Status() int {
 		return http.StatusExpectationFailed
 	case HeadTooLarge:
 		return http.StatusRequestHeaderFieldsTooLarge
-	case TooManyRequests, TooManyConnections:
+	case TooManyRequests, TooManyConnections, BacklogFull:
 		return http.StatusTooManyRequests
 	case Internal:
 		return http.StatusInternalServerError

@@ -18,4 +18,6 @@ type Gap struct {
 	From   uint64    `json:"from"`
 	To     uint64    `json:"to"`
 	Reason GapReason `json:"reason"`
+	// FromUnknown says that From is only a lower bound: the reader may have received the first events of the range.
+	FromUnknown bool `json:"from_unknown,omitempty"`
 }

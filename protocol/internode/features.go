@@ -26,10 +26,11 @@ const (
 	PackedCursors                    // cursors of version 5
 	Consumers                        // consumers, their leases, and redelivery
 	SplitStreams                     // a parallel reader works on several events of a stream at a time
+	Holds                            // retention keeps unfinished events, and full topics refuse publishes
 )
 
 // Newest returns the peer protocol version of this build. It is not a constant, because it rises between releases.
-func Newest() uint8 { return 9 }
+func Newest() uint8 { return 10 }
 
 var since = [...]uint8{
 	CheckedFrames:   2,
@@ -59,6 +60,8 @@ var since = [...]uint8{
 	Consumers: 8,
 
 	SplitStreams: 9,
+
+	Holds: 10,
 }
 
 // Since returns the first peer protocol version that has the feature.
