@@ -107,16 +107,21 @@ func (d *Dispatcher) insist(ctx context.Context, w *catalog.Webhook, call *lease
 	}
 }
 
-// unpulled says that nobody pulls a consumer's events, and returns "" if somebody does or there is nothing to pull.
-func (c Consumers) unpulled(ctx context.Context, w *catalog.Webhook, v *protocol.Consumer) string {
-	if v.Leased > 0 || v.Lag.OldestMS < unpulledAfter.Milliseconds() {
+// diagnose says why a consumer's old events are unfinished: nobody pulls them, or a job hangs or fails.
+func (c Consumers) diagnose(ctx context.Context, w *catalog.Webhook, v *protocol.Consumer) string {
+	if v.Lag.OldestMS < unpulledAfter.Milliseconds() {
 		return ""
 	}
-	replies := c.d.askAll(ctx, question{ID: w.ID})
-	if slices.ContainsFunc(replies, func(r reply) bool { return r.Pulled || r.silent }) || !slices.ContainsFunc(replies, func(r reply) bool { return r.Leasable }) {
-		return ""
+	var stuck stuckJobs
+	var pulled, leasable bool
+	for _, r := range c.d.askAll(ctx, question{ID: w.ID}) {
+		stuck, pulled, leasable = stuck.or(r.Stuck), pulled || r.Pulled || r.silent, leasable || r.Leasable
 	}
-	return "events are ready, but no worker is pulling them"
+	unpulled := ""
+	if v.Leased == 0 && leasable && !pulled {
+		unpulled = "events are ready, but no worker is pulling them"
+	}
+	return joinReasons(unpulled, stuck.Hung, stuck.Failing)
 }
 
 // pulledLately reports whether this node has seen a worker of the consumer.

@@ -3,8 +3,6 @@ package webhook
 import (
 	"cmp"
 	"context"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -71,7 +69,7 @@ func (c Consumers) inspect(ctx context.Context, w *catalog.Webhook) (protocol.Co
 		risk += "; add workers, or raise the limit with 'pushctl policies set'"
 	}
 	v.Lag = lagOf(list, c.d.now())
-	v.StateReason = strings.Join(slices.DeleteFunc([]string{c.unpulled(ctx, w, &v), risk, limit}, func(s string) bool { return s == "" }), "; ")
+	v.StateReason = joinReasons(c.diagnose(ctx, w, &v), risk, limit)
 	return v, nil
 }
 
@@ -180,6 +178,7 @@ type backlogs struct {
 	running bool
 	next    time.Time
 	byID    map[string]broker.ConsumerInfo // without the consumers that have no backlog
+	hung    map[string]string              // by id too
 }
 
 // measure updates the backlogs from time to time, so that a scrape need not scan them. d.mu is held.
@@ -189,9 +188,10 @@ func (l *leadership) measure(now time.Time) {
 		return
 	}
 	behind := map[*catalog.Webhook]bool{}
+	clear(b.hung)
 	for _, n := range l.readers {
-		if n.leases != nil && n.redelivery == nil && (!n.tail || len(n.open) > 0) {
-			behind[n.endpoint.hook] = true
+		if w := n.endpoint.hook; n.leases != nil && (!n.tail && n.redelivery == nil || len(n.open) > 0) {
+			behind[w], b.hung[w.ID] = true, cmp.Or(b.hung[w.ID], n.stuck(l.d.now().UnixMilli()).Hung)
 		}
 	}
 	if b.next, b.running = now.Add(measurePeriod), len(behind) > 0; !b.running {

@@ -184,8 +184,8 @@ func (x *expirer) dropRemoved(n *reader, retained []broker.Place) {
 	}
 }
 
-// finish completes the open events among those that were dead-lettered. The reader skips the others when it reaches
-// them. d.mu is held.
+// finish completes the open events among those that were dead-lettered, except that a request or a lease runs to its end.
+// The reader skips the others when it reaches them. d.mu is held.
 func (x *expirer) finish(n *reader, records []*broker.Record) {
 	for _, record := range records {
 		if record == nil {
@@ -193,7 +193,7 @@ func (x *expirer) finish(n *reader, records []*broker.Record) {
 		}
 		it, head := n.open[record.Position], n.streams[record.Topic]
 		switch {
-		case it != nil && it.sending:
+		case it != nil && (it.sending || it.leased):
 			it.dead = record
 		case it != nil:
 			n.unqueue(it)

@@ -25,6 +25,7 @@ import (
 type memoryLog struct {
 	partition *broker.Partition
 	refuse    atomic.Int32 // as many progress entries have an unknown outcome
+	full      atomic.Bool  // all other entries are refused
 
 	mu      sync.Mutex // guards what follows
 	index   uint64
@@ -40,6 +41,9 @@ func (l *memoryLog) Propose(_ context.Context, entry []byte) (any, error) {
 	kind := entry[1]
 	if kind == progressKind && l.refuse.Add(-1) >= 0 {
 		return nil, broker.ErrOutcomeUnknown
+	}
+	if kind != progressKind && l.full.Load() {
+		return nil, protocol.DiskFull.Errorf("the disk is full")
 	}
 	l.index++
 	l.entries[kind]++

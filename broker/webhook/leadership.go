@@ -34,6 +34,8 @@ type leadership struct {
 	due      int64 // the earliest of the readers' leases.due
 	backlogs backlogs
 
+	gapEvents gapEvents
+
 	unsaved int
 	dirty   []*reader     // readers whose state has changed
 	swept   uint64        // position at which idle readers were last saved
@@ -50,6 +52,7 @@ func (d *Dispatcher) newLeadership(partition uint16, term uint64) *leadership {
 		kick: make(chan struct{}, 1), soon: make(chan struct{}, 1), saver: make(chan struct{}, 1), added: make(chan struct{}, 1),
 	}
 	l.urgent = make(chan struct{}, 1)
+	l.backlogs.hung = map[string]string{}
 	l.expirer = expirer{d: d, lead: l}
 	l.ctx, l.cancel = context.WithCancel(d.running)
 	return l
@@ -351,7 +354,8 @@ func (l *leadership) collect() (list []consumer.Consumer, readers []*reader, cou
 	size, taken := 0, 0
 	for ; taken < len(l.dirty) && size < maxSaveBytes && len(list) < consumer.MaxChanges/2; taken++ {
 		n := l.dirty[taken]
-		if n.dirty = false; n.ended {
+		n.dirty, n.deferred = false, n.leases == nil && n.hasUnrecordedGaps()
+		if n.ended || n.deferred {
 			continue
 		}
 		c := consumer.Consumer{ID: n.id, Epoch: n.epoch, State: n.beginSave()}

@@ -29,6 +29,10 @@ const (
 	wakeTurn        = 20 * time.Millisecond  // for which a woken node has the events to itself
 	leasedElsewhere = time.Second            // delay of an event that another reader of the consumer has leased
 	unpulledAfter   = 30 * time.Second       // without a pull, after which a backlog counts as unattended
+	hungLeases      = 2                      // an attempt looks hung once it has lasted for so many leases,
+	hungAfter       = time.Minute            // and at least this long
+	failingAttempts = 3                      // after which an event is reported as failing
+	maxWarnings     = 5                      // consumers that a node names in the cluster's health
 	maxMeasured     = 1000                   // consumers with metrics of their own
 	measurePeriod   = 2 * time.Second        // between updates of the metrics of backlogs
 	probePeriod     = 3 * time.Second        // between events that are offered early while backoffs fill a reader
@@ -45,6 +49,8 @@ type leases struct {
 
 	gaps []protocol.Gap // that the next pull reports
 	told []protocol.Gap // in a pull whose leases are being replicated
+
+	delivered bool // that pull has returned, and told waits for the events of the reader's gaps
 
 	touched        map[uint64]struct{} // positions that changed since the last state; nil: the next state is whole
 	patched        int                 // changes since the last whole state
@@ -71,6 +77,7 @@ func (n *reader) restoreLease(it *item, next int64, now time.Time) {
 	n.ready = n.ready[:len(n.ready)-1]
 	if next = min(next, now.Add(protocol.MaxLease).UnixMilli()); it.tries > it.attempts {
 		n.hold(it, next)
+		it.noteLeased(now, max(leaseOf(n.endpoint.hook), time.UnixMilli(next).Sub(now)))
 	} else {
 		n.postpone(it, next, now.UnixMilli())
 	}
@@ -114,7 +121,7 @@ func (n *reader) unhold(it *item) {
 
 // salvage dead-letters an event that retention removed while it was leased or being read.
 func (n *reader) salvage(it *item) {
-	if it.removed {
+	if it.removed && it.dead == nil {
 		it.removed = false
 		n.lead.expirer.queue(n, broker.Place{Position: it.position, Topic: it.topic})
 	}
@@ -153,8 +160,10 @@ func (n *reader) restart(it *item) {
 	n.postpone(it, 0, 0)
 }
 
-// spent reports whether an event has had its last attempt.
-func (n *reader) spent(it *item) bool { return it.attempts >= n.endpoint.hook.Spec.MaxAttempts }
+// spent reports whether an event has had its last attempt, or was dead-lettered during its latest.
+func (n *reader) spent(it *item) bool {
+	return it.dead != nil || it.attempts >= n.endpoint.hook.Spec.MaxAttempts
+}
 
 // postpone queues an event for a time. Once due, it comes before newer events, or is dead-lettered if it is spent.
 func (n *reader) postpone(it *item, next, now int64) {

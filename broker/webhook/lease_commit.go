@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -104,6 +105,13 @@ func (l *leadership) lapse(at time.Time) {
 // bury dead-letters events that are marked as sending, and finishes them. After an error the rest waits for a retry.
 func (d *Dispatcher) bury(n *reader, items []*item, reason string) error {
 	d.mu.Lock()
+	items = slices.DeleteFunc(items, func(it *item) bool {
+		if it.dead != nil && !n.ended { // it has its dead letter
+			d.finishItem(n, it, nil)
+		}
+		return it.dead != nil
+	})
+	d.enqueue(n.endpoint)
 	leads := n.commit() // a deposed leader does not know whether the events were acknowledged
 	failures := make(map[uint64]string, len(items))
 	for _, it := range items {

@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"slices"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -18,7 +17,7 @@ func (d *Dispatcher) keepGaps(n *reader, gaps []protocol.Gap) {
 	d.counters.Consumers.Gaps += uint64(len(gaps))
 	for _, g := range gaps {
 		n.addGap(g)
-		d.notifyGap(n, g) // the response of that pull can be lost
+		n.recordGap(g) // the response of that pull can be lost
 	}
 	n.markChanged()
 	n.lead.changed(0, 0)
@@ -56,8 +55,7 @@ func (n *reader) gapsAt(it *item) []protocol.Gap {
 func (n *reader) addGap(g protocol.Gap) {
 	s := n.leases
 	if len(s.gaps) >= consumer.MaxGaps/4 {
-		i := slices.IndexFunc(n.endpoint.selectors, func(sel protocol.Selector) bool { return sel.Match(g.Topic) })
-		g = protocol.Gap{Topic: n.endpoint.selectors[max(i, 0)].String(), Reason: g.Reason}
+		g = n.endpoint.widen(g)
 	}
 	for i, before := range s.gaps {
 		if before.Topic == g.Topic && gapsTouch(before, g) {
@@ -67,5 +65,13 @@ func (n *reader) addGap(g protocol.Gap) {
 	}
 	if len(s.gaps) < consumer.MaxGaps/2 { // the other half is for told
 		s.gaps = append(s.gaps, g)
+	}
+}
+
+// forgetTold drops the gaps that a pull has returned, once their events are stored.
+func (n *reader) forgetTold() {
+	if n.leases.delivered = n.hasUnrecordedGaps(); !n.leases.delivered {
+		n.leases.told = nil
+		n.markChanged()
 	}
 }

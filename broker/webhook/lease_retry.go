@@ -100,7 +100,7 @@ func (n *reader) expire(it *item, now int64) {
 	if it.lastError = errorExpired; it.worker != "" {
 		it.lastError += ": the lease of " + it.worker + " expired"
 	}
-	if resume := n.countFailure(it, now); resume != 0 {
+	if resume := n.countFailure(it, now); resume != 0 && !n.spent(it) {
 		n.awaitBackoff(it, resume, now)
 	} else if it.expiries++; it.expiries > 1 && !n.spent(it) {
 		n.backOff(it, now)

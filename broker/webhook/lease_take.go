@@ -77,8 +77,7 @@ func (d *Dispatcher) take(ctx context.Context, c *leaseCall) (r leaseReply, err 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, n := range telling {
-		n.leases.told = nil
-		n.markChanged()
+		n.forgetTold()
 	}
 	d.enqueue(e)
 	if l.changed(0, 0); err != nil {
@@ -194,6 +193,7 @@ func (t *taking) handOver(n *reader, it *item, c fetched, now time.Time) {
 		it.topic, it.first, it.worker = c.record.Topic, t.call.Token, t.call.Worker
 		it.tries++
 		n.hold(it, now.Add(t.lease).UnixMilli())
+		it.noteLeased(now, max(t.lease, leaseOf(t.to.hook)))
 		r := receipt{strings.TrimPrefix(n.id, t.call.ID), it.topic, it.position, c.record.Offset, it.first}
 		t.granted = append(t.granted, grant{r, c.envelope, it.tries})
 	}

@@ -80,10 +80,11 @@ const (
 	maxDescription    = 1024
 	maxRate           = 1e6
 
-	maxGaps      = 1024    // topics whose next event tells of a gap
-	maxLogged    = 1000    // attempts remembered of one webhook
-	minLogged    = 16      // the same, where there are many
-	maxAllLogged = 400_000 // in all, about 64 MiB
+	maxGaps      = 1024     // topics whose next event tells of a gap
+	maxGapEvents = 64 << 10 // events about gaps per partition that await their publish
+	maxLogged    = 1000     // attempts remembered of one webhook
+	minLogged    = 16       // the same, where there are many
+	maxAllLogged = 400_000  // in all, about 64 MiB
 
 	pollPeriod    = 50 * time.Millisecond  // looks at who leads what, at the catalog, and at what is due again
 	idlePeriod    = 500 * time.Millisecond // the same while there are no webhooks

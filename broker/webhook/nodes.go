@@ -36,6 +36,8 @@ type reply struct {
 	Pulled   bool `json:"pulled,omitempty"`   // see pullQueue.pulledLately
 	Failed   int  `json:"failed,omitempty"`   // the most open events that have failed in one partition
 
+	Stuck stuckJobs `json:"stuck,omitzero"`
+
 	Redelivering bool `json:"redelivering,omitempty"` // the node has replicated the request
 
 	silent bool // the node did not respond, and the other fields are zero
@@ -78,6 +80,9 @@ func (d *Dispatcher) answer(q question) (r reply) {
 	}
 	for _, n := range e.readers {
 		r.Failed = max(r.Failed, n.share.failed)
+		if n.leases != nil {
+			r.Stuck = r.Stuck.or(n.stuck(d.now().UnixMilli()))
+		}
 	}
 	if !e.lastGood.IsZero() {
 		r.LastGood = e.lastGood.UnixMilli()

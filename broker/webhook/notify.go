@@ -42,13 +42,27 @@ func (d *Dispatcher) notify(e *endpoint, kind string, at time.Time, detail map[s
 // notifyOnce publishes an event about an endpoint under an id. If another node publishes the same one, it is stored
 // once.
 func (d *Dispatcher) notifyOnce(e *endpoint, kind, id string, detail map[string]any) {
+	event, ok := d.stateEvent(e, kind, id, detail)
+	if !ok {
+		return
+	}
+	webhook := e.hook.ID
+	d.spawn(func() {
+		if _, err := d.broker.Publish(d.running, &protocol.Publish{Event: event}); err != nil {
+			d.log.Warn("webhook event could not be published", "webhook", webhook, "kind", kind, "err", err)
+		}
+	})
+}
+
+// stateEvent returns an event about an endpoint, or false if none is to be published.
+func (d *Dispatcher) stateEvent(e *endpoint, kind, id string, detail map[string]any) (event protocol.Event, ok bool) {
 	topic, family := stateTopic, "pushd.webhook."
 	all := map[string]any{"webhook": e.hook.ID, "url": e.hook.Spec.URL, "description": e.hook.Spec.Description}
 	if e.pull != nil {
 		topic, family, all = consumerStateTopic, "pushd.consumer.", map[string]any{"consumer": e.hook.Pull.Name}
 	}
 	if matching.Covers(e.selectors, topic) && kind != stateDisabled {
-		return // events about its own failures would fail, too, without end
+		return event, false // events about its own failures would fail, too, without end
 	}
 	if owner := e.hook.Spec.Owner; owner != "" {
 		all["owner"] = owner
@@ -57,19 +71,12 @@ func (d *Dispatcher) notifyOnce(e *endpoint, kind, id string, detail map[string]
 	data, err := json.Marshal(all)
 	if err != nil {
 		d.log.Error("webhook event could not be encoded", "err", err)
-		return
+		return event, false
 	}
 	if len(id) > protocol.MaxLabelBytes { // it has a long topic
 		id = fmt.Sprintf("%x", sha256.Sum256([]byte(id)))
 	}
-	d.spawn(func() {
-		_, err := d.broker.Publish(d.running, &protocol.Publish{Event: protocol.Event{
-			Topic: topic, ID: id, Type: family + kind, ContentType: "application/json", Data: data,
-		}})
-		if err != nil {
-			d.log.Warn("webhook event could not be published", "webhook", e.hook.ID, "kind", kind, "err", err)
-		}
-	})
+	return protocol.Event{Topic: topic, ID: id, Type: family + kind, ContentType: "application/json", Data: data}, true
 }
 
 // storeDeadLetter dead-letters an event after its last attempt, and reports whether that succeeded. Only then is the
@@ -120,17 +127,12 @@ func (d *Dispatcher) noteGaps(n *reader, gaps []protocol.Gap) {
 		if before, ok := n.endpoint.gaps[g.Topic]; ok || len(n.endpoint.gaps) < maxGaps {
 			n.endpoint.gaps[g.Topic] = mergeGaps(before, g)
 		}
-		d.notifyGap(n, g)
+		n.recordGap(g)
 		n.endpoint.noteError(d.now(), fmt.Sprintf("events %d to %d of %s were removed (%s) before they could be delivered", g.From, g.To, g.Topic, g.Reason))
 	}
 	if len(gaps) > 0 {
 		n.lead.changed(0, 0)
 	}
-}
-
-// notifyGap publishes a gap. d.mu is held.
-func (d *Dispatcher) notifyGap(n *reader, g protocol.Gap) {
-	d.notifyOnce(n.endpoint, stateGap, fmt.Sprintf("%s/%s/%d/%d-%d", n.id, g.Topic, g.Epoch, g.From, g.To), map[string]any{"gap": g})
 }
 
 // mergeGaps returns two gaps of a topic as one if they touch, otherwise the later one.
@@ -161,7 +163,7 @@ func (d *Dispatcher) notifyVanished(j job, after, upTo uint64) {
 	}
 	d.counters.Gaps++
 	detail := map[string]any{"partition": n.lead.partition, "position": j.item.position}
-	d.notifyOnce(j.endpoint, stateGap, fmt.Sprintf("%s/%d/%d", n.id, n.lead.partition, j.item.position), detail)
+	n.recordLoss(fmt.Sprintf("%s/%d/%d", n.id, n.lead.partition, j.item.position), detail)
 	j.endpoint.noteError(d.now(), "an event was removed by retention before it could be delivered")
 }
 

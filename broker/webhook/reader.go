@@ -32,13 +32,15 @@ type item struct {
 	backoff   bool    // a consumer's event waits for the backoff, and not for an explicit delay; not replicated
 	wantedBy  *target // the settings under which a consumer's event is known to pass the filter
 	expiries  int     // leases that have expired; not replicated
+	since     int64   // when the latest lease began, or this leader took it over
+	overdue   int64   // when that lease looks hung
 	worker    string  // label of the latest lease; not replicated
 	lastError string  // of a consumer's latest failed attempt; not replicated
 
 	leased  bool           // a worker has it
 	sending bool           // its request is in flight
 	removed bool           // retention removed the event during the request
-	dead    *broker.Record // the event, or the last of its stream, that was dead-lettered during the request
+	dead    *broker.Record // the event, or the last of its stream, that was dead-lettered during the request or lease
 }
 
 // reader reads one partition for one webhook: the working form of a consumer. It knows how far it has read, and which
@@ -77,6 +79,7 @@ type reader struct {
 	inFlight int
 	unsaved  int // events that are done with, which is not replicated yet
 	dirty    bool
+	deferred bool   // a change is not replicated, because the event of a gap comes first
 	floor    uint64 // the replicated one
 }
 
@@ -251,7 +254,7 @@ func (n *reader) readUpTo() uint64 {
 
 // done reports whether a replay has come to its end. A redelivery stays, to remember what it has covered.
 func (n *reader) done() bool {
-	return n.until != 0 && n.scanned >= n.until && len(n.open) == 0 && n.redelivery == nil && !n.leases.pending()
+	return n.until != 0 && n.scanned >= n.until && len(n.open) == 0 && n.redelivery == nil && !n.leases.pending() && !n.hasUnrecordedGaps()
 }
 
 // state returns the reader's whole state.

@@ -89,7 +89,7 @@ func (d *Dispatcher) startRedelivery(id, after string) (started bool) {
 			start = first.Items[0].Event.Position - 1
 		}
 	}
-	if !d.extendRedelivery(l, id, after == "", start) || l.saveNow(ctx) != nil {
+	if !d.extendRedelivery(l, id, after == "", start) || l.saveFully(ctx, func(n *reader) bool { return n.id == q.ID }) != nil {
 		return false
 	}
 	info, err := d.broker.Consumer(ctx, q)

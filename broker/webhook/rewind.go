@@ -30,7 +30,7 @@ func (d *Dispatcher) rewind(ctx context.Context, q broker.ConsumerQuery, start f
 	if err != nil {
 		return err
 	}
-	if err := n.lead.saveNow(ctx); err != nil {
+	if err := n.lead.saveFully(ctx, func(other *reader) bool { return other.id == q.ID }); err != nil {
 		return err
 	}
 	if broker.EpochOf(d.broker.Partition(q.Partition), q.ID) < q.Epoch {
@@ -75,6 +75,7 @@ func (d *Dispatcher) replaceReader(old *reader, c consumer.Consumer) {
 	for position, it := range n.open {
 		if before := old.open[position]; before != nil && it.tries > 0 {
 			it.worker, it.lastError, it.backoff, it.expiries = before.worker, before.lastError, before.backoff, before.expiries
+			it.since, it.overdue = before.since, before.overdue
 		}
 	}
 	n.markChanged()

@@ -35,14 +35,20 @@ func (n *reader) noteFailed(it *item) {
 	if it.failed {
 		return
 	}
-	if it.failed, it.failedIn = true, it.topic; it.topic == "" {
-		it.failedIn = broker.ExpiryOf(n.lead.expirer.partition()).TopicOf(it.position)
-	}
+	it.failed, it.failedIn = true, n.topicOf(it)
 	if n.share.failedOf == nil {
 		n.share.failedOf = map[string]int{}
 	}
 	n.share.failed++
 	n.share.failedOf[it.failedIn]++
+}
+
+// topicOf returns an event's topic, which the replicated state has only for streams.
+func (n *reader) topicOf(it *item) string {
+	if it.topic != "" {
+		return it.topic
+	}
+	return broker.ExpiryOf(n.lead.expirer.partition()).TopicOf(it.position)
 }
 
 // forget stops counting a finished event.

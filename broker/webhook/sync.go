@@ -207,6 +207,9 @@ func (d *Dispatcher) startReader(l *leadership, e *endpoint, c consumer.Consumer
 	}
 	l.readers[c.ID] = n
 	e.readers = append(e.readers, n)
+	for _, g := range c.State.Gaps { // the previous leader may not have stored their events
+		n.recordGap(g)
+	}
 	return n
 }
 
@@ -290,7 +293,7 @@ func (d *Dispatcher) Drain(ctx context.Context, partition uint16) (reopen func()
 		case <-ctx.Done():
 		}
 	}
-	if err := l.saveNow(ctx); err != nil {
+	if err := l.saveFully(ctx, func(*reader) bool { return true }); err != nil {
 		d.log.Warn("webhook progress could not be stored before the leadership transfer", "partition", partition, "err", err)
 	}
 	l.expirer.flush(ctx)

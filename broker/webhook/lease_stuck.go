@@ -1,0 +1,73 @@
+package webhook
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// stuckJobs describes the events of a consumer that need an operator. Each text is "" if there is no such event.
+type stuckJobs struct {
+	Hung    string `json:"hung,omitempty"`
+	Failing string `json:"failing,omitempty"`
+}
+
+func (s stuckJobs) or(other stuckJobs) stuckJobs {
+	return stuckJobs{cmp.Or(s.Hung, other.Hung), cmp.Or(s.Failing, other.Failing)}
+}
+
+// stuck describes the oldest event whose worker keeps extending its lease, and the oldest that keeps failing.
+func (n *reader) stuck(now int64) (s stuckJobs) {
+	var hung, failing *item
+	for _, it := range n.open {
+		switch {
+		case it.leased && it.overdue <= now && (hung == nil || it.position < hung.position):
+			hung = it
+		case it.backoff && it.attempts >= failingAttempts && (failing == nil || it.position < failing.position):
+			failing = it
+		}
+	}
+	if hung != nil {
+		s.Hung = fmt.Sprintf("an event of %s has been leased for %v, so its handler may hang; restart its worker and set a handler timeout, or raise the lease if jobs take this long",
+			n.topicOf(hung), (time.Duration(now-hung.since) * time.Millisecond).Truncate(time.Second))
+	}
+	if failing != nil {
+		s.Failing = fmt.Sprintf("an event of %s has failed %d times; read its error with 'pushctl consumers events'", n.topicOf(failing), failing.attempts)
+	}
+	return s
+}
+
+// noteLeased notes when an attempt has begun, and from when on it looks hung.
+func (it *item) noteLeased(now time.Time, lease time.Duration) {
+	it.since, it.overdue = now.UnixMilli(), now.Add(max(hungLeases*lease, hungAfter)).UnixMilli()
+}
+
+// Warnings describes the consumers with a hung job or a backlog near its limit, in the partitions that this node leads.
+// It is a few seconds old.
+func (c Consumers) Warnings() (list []string) {
+	c.d.mu.Lock()
+	defer c.d.mu.Unlock()
+	found := map[string]string{}
+	for _, partition := range slices.Sorted(maps.Keys(c.d.led)) {
+		b := &c.d.led[partition].backlogs
+		for id, info := range b.byID {
+			if e, text := c.d.endpoints[id], joinReasons(b.hung[id], info.Risk); e != nil && text != "" {
+				found[e.hook.Pull.Name] = cmp.Or(found[e.hook.Pull.Name], text)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		if len(list) == maxWarnings {
+			return append(list, fmt.Sprintf("%d more consumers need attention: pushctl consumers ls", len(found)-maxWarnings))
+		}
+		list = append(list, "consumer "+name+": "+found[name])
+	}
+	return list
+}
+
+func joinReasons(reasons ...string) string {
+	return strings.Join(slices.DeleteFunc(reasons, func(s string) bool { return s == "" }), "; ")
+}
