@@ -2,7 +2,6 @@ package peers
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -12,10 +11,7 @@ import (
 // the CPU of fan-out, polls and POST. A ratio above 1 means that this one is better. It only
 // prints its tables.
 func BenchmarkBaseline(b *testing.B) {
-	baseline := os.Getenv("PUSHD_BASELINE")
-	if baseline == "" {
-		b.Skip("set PUSHD_BASELINE to the absolute path of the pushd binary to compare with")
-	}
+	baseline := requireBaseline(b)
 	divide(b)
 	builds := []peer{pushdNode(), pushdBuild("baseline", baseline)}
 	memory, cpu := newTable("memory", "bytes per idle connection"), newTable("cpu", "µs of CPU per delivery or request")

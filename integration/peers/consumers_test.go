@@ -253,7 +253,7 @@ func BenchmarkConsumersGrowth(b *testing.B) {
 		small, large := cost.median(load, sizes[0]), cost.median(load, sizes[1])
 		fmt.Fprintf(&text, "| %s | %s | %s | %.2f |\n", load, figure(small), figure(large), large/small)
 	}
-	fmt.Fprintf(&text, "\n%s. Median of %d rounds; median deviation %.0f%%.\n", environment(), cost.count(), cost.spread())
+	fmt.Fprintf(&text, "\nMedian of %d rounds; median deviation %.0f%%.\n", cost.count(), cost.spread())
 	writeSection(b, cost.name, text.String())
 }
 

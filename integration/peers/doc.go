@@ -12,6 +12,11 @@
 //
 //	make fleet PUSHD_SOCKETS=100000
 //
+// To measure what a reconnect storm or bulk work does to other users, beside PUSHD_BASELINE if it is set:
+//
+//	make overload
+//	make overload ONLY=storm/current PUSHD_PERCENT=10
+//
 // It is a module of its own, so that the other servers stay out of pushd's
 // dependencies. Rounds alternate (A B C A B C …): whatever changes on the machine
 // meanwhile meets all alike. There are 3, or as many as PUSHD_ROUNDS says.

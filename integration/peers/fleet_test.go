@@ -31,6 +31,7 @@ const (
 type fleet struct {
 	b       *testing.B
 	sockets int
+	secret  []byte // signs the tokens
 	storage *pushdTrio
 	edges   system
 	addrs   []string // of the edges
@@ -38,7 +39,7 @@ type fleet struct {
 	random  *rand.Rand
 }
 
-// BenchmarkFleet holds PUSHD_SOCKETS WebSockets, each subscribed to a personal topic and a room, and kills an edge node under load.
+// BenchmarkFleet holds PUSHD_SOCKETS WebSockets with TLS and tokens, each subscribed to a personal topic and a room, and kills an edge node under load.
 // It fails if an event is lost, repeated or out of order, or if a client of another edge is disconnected.
 func BenchmarkFleet(b *testing.B) {
 	f := startFleet(b)
@@ -69,11 +70,12 @@ func startFleet(b *testing.B) *fleet {
 	if fileLimit(b) < 2*spareFiles {
 		b.Fatalf("the open-file limit is %d; raise ulimit -n to at least %d", fileLimit(b), 2*spareFiles)
 	}
-	f := &fleet{b: b, sockets: sockets, storage: startPushd(b, "pushd", pushdBinary), random: rand.New(rand.NewPCG(1, 1))}
+	secure := newSecurity(b, newCertificate(b))
+	f := &fleet{b: b, sockets: sockets, secret: secure.secret, storage: startPushd(b, "pushd", pushdBinary, secure), random: rand.New(rand.NewPCG(1, 1))}
 	perEdge := min(fileLimit(b)-spareFiles, maxPerEdge)
 	for i := range (sockets+perEdge-1)/perEdge + 1 {
-		p, addr, _ := startAgent(b, pushdBinary, fmt.Sprint("e", i+1), "join", f.storage.seed, "--role", "edge")
-		f.edges.processes, f.addrs = append(f.edges.processes, p), append(f.addrs, addr)
+		edge := startAgent(b, pushdBinary, agentOptions{name: fmt.Sprint("e", i+1), join: f.storage.seed, flags: []string{"--role", "edge"}, secure: secure})
+		f.edges.processes, f.addrs = append(f.edges.processes, edge.process), append(f.addrs, edge.addr)
 	}
 	return f
 }
@@ -82,7 +84,7 @@ func (f *fleet) startClients() {
 	each := min(fileLimit(f.b)-spareFiles, maxPerClient)
 	for from := 0; from < f.sockets; from += each {
 		n := len(f.clients)
-		config, err := json.Marshal(userRange{From: from, To: min(from+each, f.sockets), Source: net.IPv4(127, 1, byte(n>>8), byte(n)), Edges: f.addrs})
+		config, err := json.Marshal(userRange{From: from, To: min(from+each, f.sockets), Source: net.IPv4(127, 1, byte(n>>8), byte(n)), Edges: f.addrs, Secret: f.secret})
 		if err != nil {
 			f.b.Fatal(err)
 		}

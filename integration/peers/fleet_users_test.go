@@ -2,11 +2,12 @@ package peers
 
 import (
 	"bufio"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
-	"net/http"
 	"os"
 	"slices"
 	"sync"
@@ -14,6 +15,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/client"
 )
 
 // usersVariable holds the userRange of a client process of BenchmarkFleet.
@@ -24,6 +28,7 @@ type userRange struct {
 	From, To int
 	Source   net.IP   // a loopback address per process, so that each has all ephemeral ports
 	Edges    []string // the first is killed
+	Secret   []byte   // signs the tokens
 }
 
 // tally is what users have seen since the last report.
@@ -95,6 +100,16 @@ func userTopics(id int) [2]string {
 	return [2]string{fmt.Sprint("user.", id), fmt.Sprint("room.", id/roomSize)}
 }
 
+// userToken permits reading a user's topics.
+func userToken(secret []byte, id int) string {
+	topics, read := userTopics(id), []string{"sub", "hist"}
+	token, err := client.CreateToken(secret, protocol.TokenSpec{Subject: fmt.Sprint(id), Cap: map[string][]string{topics[0]: read, topics[1]: read}})
+	if err != nil {
+		panic(err) // newSecurity made the secret
+	}
+	return token
+}
+
 var errDisconnected = errors.New("disconnected")
 
 // run returns only after a failure. Users of the first edge may be disconnected once, and then spread over the others.
@@ -110,39 +125,48 @@ func (u *user) run() error {
 // connect subscribes at the last cursors and reads until the connection ends.
 func (u *user) connect(addr string) error {
 	u.group.connecting <- struct{}{}
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: u.group.Source}, KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) error {
-		return c.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1) })
-	}}
-	conn, err := dialer.Dial("tcp", addr)
+	socket, err := loopbackDialer(u.group.Source).Dial("tcp", addr)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }()
-	_ = conn.(*net.TCPConn).SetLinger(0) // leaves no socket in TIME_WAIT
-	// A failed write also fails the next read.
-	_, _ = conn.Write(upgrade("/v1/events", "pushd.v1.json"))
+	defer func() { _ = socket.Close() }()
+	_ = socket.(*net.TCPConn).SetLinger(0) // leaves no socket in TIME_WAIT
+	conn := tls.Client(socket, cheapTLS)
 	in := bufio.NewReaderSize(conn, 256)
-	if response, err := http.ReadResponse(in, nil); err != nil || response.StatusCode != http.StatusSwitchingProtocols {
-		return fmt.Errorf("handshake: %v, %v", response, err)
+	if err := openWebSocket(conn, in, userToken(u.group.Secret, u.id)); err != nil {
+		return err
 	}
 	var commands []byte
 	for i, topic := range userTopics(u.id) {
 		commands = appendFrame(commands, opText, fmt.Appendf(nil, `{"id":%d,"subscribe":{"topics":[%q],"after":%q}}`, i+1, topic, u.subs[i].cursor))
 	}
 	u.pending = len(u.subs)
-	_, _ = conn.Write(commands)
-	return u.read(conn, bufio.NewScanner(in))
+	_, _ = conn.Write(commands) // a failure also fails the next read
+	return u.read(conn, in)
 }
 
-func (u *user) read(conn net.Conn, frames *bufio.Scanner) error {
-	var opcode byte
+// loopbackDialer connects from an address that has all ephemeral ports to itself.
+func loopbackDialer(source net.IP) *net.Dialer {
+	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: source}, KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1) })
+	}}
+}
+
+// scanFrames returns a scanner of WebSocket payloads, and the opcode of its current one.
+func scanFrames(in io.Reader) (frames *bufio.Scanner, opcode *byte) {
+	frames, opcode = bufio.NewScanner(in), new(byte)
 	frames.Buffer(make([]byte, 1024), 1<<20)
 	frames.Split(func(b []byte, _ bool) (n int, payload []byte, _ error) {
-		opcode, payload, n = nextFrame(b)
+		*opcode, payload, n = nextFrame(b)
 		return n, payload, nil
 	})
+	return frames, opcode
+}
+
+func (u *user) read(conn net.Conn, in io.Reader) error {
+	frames, opcode := scanFrames(in)
 	for frames.Scan() {
-		if opcode == opPing {
+		if *opcode == opPing {
 			_, _ = conn.Write(appendFrame(nil, opPong, frames.Bytes()))
 		} else if err := u.receive(frames.Bytes()); err != nil {
 			return fmt.Errorf("%w: %q", err, frames.Bytes())

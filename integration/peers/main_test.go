@@ -23,6 +23,15 @@ func TestMain(m *testing.M) {
 	if config := os.Getenv(usersVariable); config != "" {
 		os.Exit(serveUsers(config))
 	}
+	if config := os.Getenv(stormVariable); config != "" {
+		os.Exit(serveStorm(config))
+	}
+	if baselineBinary != "" {
+		if err := denyIOUring(); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+	}
 	if pushdBinary = os.Getenv("PUSHD_BINARY"); pushdBinary != "" {
 		os.Exit(m.Run())
 	}

@@ -27,7 +27,19 @@ func (t *table) write(b *testing.B) {
 func writeSection(b *testing.B, name, markdown string) {
 	b.Helper()
 	fmt.Printf("\n%s", markdown)
-	text, found := readFile(b, page), false
+	text := replaceSection(b, readFile(b, page), name, markdown)
+	text = replaceSection(b, text, "environment", "Measured on "+environment()+".\n")
+	writeFile(b, page, text)
+	tables := readTables(text)
+	writeFile(b, picture, draw(tables))
+	for _, q := range quotes {
+		q.update(b, tables)
+	}
+}
+
+func replaceSection(b *testing.B, text, name, markdown string) string {
+	b.Helper()
+	found := false
 	text = place.ReplaceAllStringFunc(text, func(old string) string {
 		if place.FindStringSubmatch(old)[1] != name {
 			return old
@@ -38,12 +50,7 @@ func writeSection(b *testing.B, name, markdown string) {
 	if !found {
 		b.Fatalf("%s has no place for the table %s", page, name)
 	}
-	writeFile(b, page, text)
-	tables := readTables(text)
-	writeFile(b, picture, draw(tables))
-	for _, q := range quotes {
-		q.update(b, tables)
-	}
+	return text
 }
 
 // written is a table as it stands in the page.

@@ -46,7 +46,7 @@ func draw(tables []written) string {
 	var body strings.Builder
 	y := 44
 	for _, t := range tables {
-		if len(t.rows) == 0 || t.name == "publish-cpu" || t.name == "consumers-growth" { // one repeats the rate, the other compares no servers
+		if len(t.rows) == 0 || t.name == "publish-cpu" || t.name == "consumers-growth" || t.name == overloadSection { // one repeats the rate, the others compare no servers
 			continue
 		}
 		y += 10

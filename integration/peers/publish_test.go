@@ -30,7 +30,7 @@ type system struct {
 // BenchmarkPublish measures replicated publishing by publishers that wait for each
 // answer, and at a steady rate.
 func BenchmarkPublish(b *testing.B) {
-	systems := []*system{&startPushd(b, "pushd", pushdBinary).system, startJetStream(b, jetStreamAlways, true), startJetStream(b, jetStreamDefault, false)}
+	systems := []*system{&startPushd(b, "pushd", pushdBinary, nil).system, startJetStream(b, jetStreamAlways, true), startJetStream(b, jetStreamDefault, false)}
 	rate, cpu := newTable("publish-rate", "Events stored per second"), newTable("publish-cpu", "µs of CPU per event")
 	rate.more = true
 	rate.against, cpu.against = []string{jetStreamAlways, jetStreamDefault}, []string{jetStreamAlways, jetStreamDefault}

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
 
@@ -21,38 +20,23 @@ type pushdTrio struct {
 	publishers []*client.Publisher // one per node
 }
 
-// startAgent runs a node and waits until it is ready.
-func startAgent(b *testing.B, binary, name string, args ...string) (p *process, addr, gossip string) {
-	b.Helper()
-	addr, gossip = freeAddr(b), freeAddr(b)
-	args = append(append([]string{"agent"}, args...), "--node-name", name, "--data-dir", b.TempDir(),
-		"--client-addr", addr, "--peer-addr", freeAddr(b), "--gossip-addr", gossip)
-	p = startProcess(b, nil, binary, args...)
-	wait(b, "a pushd node", func() error { return getJSON("http://"+addr+"/readyz", nil) })
-	return p, addr, gossip
-}
-
-// startPushd runs three nodes and waits until each partition has its replicas.
-func startPushd(b *testing.B, name, binary string) *pushdTrio {
+// startPushd runs three nodes and waits until each partition has its replicas. secure may be nil.
+func startPushd(b *testing.B, name, binary string, secure *security) *pushdTrio {
 	b.Helper()
 	s := &pushdTrio{system: system{name: name}}
-	var first string
-	var join []string
+	var admin *client.Admin
 	for i := range 3 {
-		node, addr, gossip := startAgent(b, binary, fmt.Sprint("n", i+1), join...)
+		node := startAgent(b, binary, agentOptions{name: fmt.Sprint("n", i+1), join: s.seed, secure: secure})
+		c := node.client(b)
 		if i == 0 {
-			first, s.seed, join = addr, gossip, []string{"join", gossip}
+			admin, s.seed = c.Admin(), node.gossip
 		}
-		s.processes, s.addrs = append(s.processes, node), append(s.addrs, addr)
-		c, err := client.New(client.Options{Servers: []string{"http://" + addr}})
-		if err != nil {
-			b.Fatal(err)
-		}
+		s.processes, s.addrs = append(s.processes, node.process), append(s.addrs, node.addr)
 		p := c.Publisher()
 		b.Cleanup(p.Close)
 		s.publishers = append(s.publishers, p)
 	}
-	wait(b, "three replicas of each partition", func() error { return replicated("http://" + first + "/v1/cluster") })
+	wait(b, "three replicas of each partition", func() error { return replicated(b.Context(), admin) })
 	s.publish = func(turn, topic int) error {
 		m := client.Event{Topic: fmt.Sprintf("bench.%d.%d", topic%partitions, topic), Data: payload, ContentType: "text/plain"}
 		_, err := s.publishers[turn%len(s.publishers)].Publish(context.Background(), m)
@@ -62,13 +46,13 @@ func startPushd(b *testing.B, name, binary string) *pushdTrio {
 }
 
 // replicated returns nil when every partition has three voters and a leader.
-func replicated(url string) error {
-	var s protocol.ClusterStatus
-	if err := getJSON(url, &s); err != nil {
+func replicated(ctx context.Context, admin *client.Admin) error {
+	s, err := admin.Cluster(ctx)
+	if err != nil {
 		return err
 	}
-	if len(s.Partitions) != partitions {
-		return fmt.Errorf("%d partitions", len(s.Partitions))
+	if len(s.Partitions) == 0 {
+		return errNone
 	}
 	for _, p := range s.Partitions {
 		voters := 0

@@ -65,8 +65,7 @@ func (t *table) median(load, server string) float64 {
 	return rounds[len(rounds)/2]
 }
 
-// markdown is the table as it stands in the page, with what was measured where
-// and when.
+// markdown is the table as it stands in the page.
 func (t *table) markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "| %s | %s | Ratio |\n|---|%s---|\n", t.unit, strings.Join(t.servers, " | "), strings.Repeat("---|", len(t.servers)))
@@ -77,7 +76,7 @@ func (t *table) markdown() string {
 		}
 		fmt.Fprintf(&b, " %s |\n", t.ratios(load))
 	}
-	fmt.Fprintf(&b, "\n%s. Median of %d rounds; median deviation %.0f%%.\n", environment(), t.count(), t.spread())
+	fmt.Fprintf(&b, "\nMedian of %d rounds; median deviation %.0f%%.\n", t.count(), t.spread())
 	return b.String()
 }
 

@@ -2,9 +2,11 @@ package peers
 
 import (
 	"bufio"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -26,11 +28,24 @@ func newCertificate(b *testing.B) certificate {
 	if err != nil {
 		b.Fatal(err)
 	}
+	return selfSigned(b, key)
+}
+
+// newRSACertificate has the most common kind of key, whose signatures cost far more.
+func newRSACertificate(b *testing.B) certificate {
+	b.Helper()
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	must(b, err)
+	return selfSigned(b, key)
+}
+
+func selfSigned(b *testing.B, key crypto.Signer) certificate {
+	b.Helper()
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		b.Fatal(err)
 	}

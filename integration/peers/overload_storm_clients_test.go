@@ -1,0 +1,191 @@
+package peers
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// stormVariable holds the stormPlan of the process that runs a storm's clients.
+const stormVariable = "PUSHD_PEERS_STORM"
+
+// attemptTimeout is that of the JavaScript client: for opening a WebSocket, and again for the first reply.
+const attemptTimeout = 5 * time.Second
+
+type stormPlan struct {
+	Addr      string
+	Secret    []byte
+	Cursor    string
+	Clients   int
+	Impatient bool // back off as the JavaScript client of 0.5.0 does
+}
+
+type stormProgress struct{ Back, Failed int }
+
+// storm is the state of the clients' process.
+type storm struct {
+	stormPlan
+	prepared     sync.WaitGroup // the clients that have yet to compute their first ClientHello
+	begin        chan struct{}
+	back, failed atomic.Int64
+}
+
+// serveStorm runs a command per input line, and responds to each with the progress.
+func serveStorm(config string) int {
+	s := &storm{begin: make(chan struct{})}
+	if err := json.Unmarshal([]byte(config), &s.stormPlan); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		switch lines.Text() {
+		case "prepare":
+			s.prepared.Add(s.Clients)
+			for id := range s.Clients {
+				go s.newClient(id, true).run()
+			}
+			s.prepared.Wait()
+		case "calm":
+			for i := range stormCalm {
+				_ = s.newClient(s.Clients+i, false).resume().Close()
+			}
+		case "storm":
+			close(s.begin)
+		}
+		_ = json.NewEncoder(os.Stdout).Encode(stormProgress{int(s.back.Load()), int(s.failed.Load())})
+	}
+	return 0
+}
+
+// stormClient is one client, and the connection below its TLS. It shares the cores with the nodes, so it saves work:
+// until a node responds, each attempt sends the same ClientHello.
+type stormClient struct {
+	net.Conn // of the current attempt
+	storm    *storm
+	id       int
+	token    string
+	random   *rand.Rand
+	early    bool   // the storm has not begun
+	hello    []byte // nil once a node has responded to it
+	failures int
+	lost     time.Time
+}
+
+func (s *storm) newClient(id int, early bool) *stormClient {
+	return &stormClient{storm: s, id: id, early: early, token: userToken(s.Secret, id), random: rand.New(rand.NewPCG(1, uint64(id))), lost: time.Now()}
+}
+
+func (c *stormClient) run() {
+	conn := c.resume()
+	c.storm.back.Add(1)
+	_ = conn.SetDeadline(time.Time{})
+	for frames, opcode := scanFrames(conn); frames.Scan(); {
+		if *opcode == opPing {
+			_, _ = conn.Write(appendFrame(nil, opPong, frames.Bytes()))
+		}
+	}
+	c.storm.back.Add(-1)
+}
+
+// resume retries until the client has its missed events.
+func (c *stormClient) resume() net.Conn {
+	for {
+		conn := tls.Client(c, cheapTLS)
+		if c.subscribe(conn) == nil {
+			return conn
+		}
+		c.backOff()
+	}
+}
+
+var cheapTLS = &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}}
+
+func (c *stormClient) subscribe(conn net.Conn) error {
+	in := bufio.NewReaderSize(conn, 256)
+	if err := openWebSocket(conn, in, c.token); err != nil {
+		return err
+	}
+	_ = conn.SetDeadline(time.Now().Add(attemptTimeout))
+	_, _ = conn.Write(appendFrame(nil, opText, fmt.Appendf(nil, `{"id":1,"subscribe":{"topics":[%q],"after":%q}}`, userTopics(c.id)[0], c.storm.Cursor)))
+	frames, _ := scanFrames(in)
+	for got := 0; frames.Scan(); {
+		if got += bytes.Count(frames.Bytes(), padding); got == stormMissed {
+			return nil
+		}
+	}
+	return errors.Join(errDisconnected, frames.Err())
+}
+
+// openWebSocket authenticates as a browser does.
+func openWebSocket(conn net.Conn, in *bufio.Reader, token string) error {
+	if _, err := conn.Write(upgrade("/v1/events", "pushd.v1.json, "+wire.TokenSubprotocol+base64.RawURLEncoding.EncodeToString([]byte(token)))); err != nil {
+		return err
+	}
+	response, err := http.ReadResponse(in, nil)
+	if err == nil && response.StatusCode != http.StatusSwitchingProtocols {
+		err = fmt.Errorf("open a WebSocket: %s", response.Status)
+	}
+	return err
+}
+
+// backOff ends a failed attempt, and pauses as the JavaScript client does.
+func (c *stormClient) backOff() {
+	if c.Conn != nil {
+		_ = c.Conn.Close()
+	}
+	c.Conn = nil
+	c.failures++
+	c.storm.failed.Add(1)
+	window := min(max(time.Since(c.lost), 500*time.Millisecond), 10*time.Second)
+	if c.storm.Impatient {
+		window = min(250*time.Millisecond<<min(c.failures, 8), 4*time.Second)
+	}
+	time.Sleep(time.Duration(c.random.Int64N(int64(window))))
+}
+
+func (c *stormClient) Write(b []byte) (int, error) {
+	if c.Conn != nil {
+		return c.Conn.Write(b)
+	}
+	c.hello = append(c.hello, b...)
+	return len(b), nil
+}
+
+func (c *stormClient) Read(b []byte) (n int, err error) {
+	if c.Conn != nil {
+		return c.Conn.Read(b)
+	}
+	if c.early {
+		c.early = false
+		c.storm.prepared.Done()
+		<-c.storm.begin
+		c.lost = time.Now()
+		time.Sleep(time.Duration(c.random.Int64N(int64(time.Second))))
+	}
+	for ; ; c.backOff() {
+		dialer := loopbackDialer(net.IPv4(127, 2, 0, byte(1+c.id%16)))
+		dialer.Deadline = time.Now().Add(attemptTimeout)
+		if c.Conn, err = dialer.Dial("tcp", c.storm.Addr); err != nil {
+			continue
+		}
+		_ = c.SetDeadline(dialer.Deadline)
+		_, _ = c.Conn.Write(c.hello) // a failure also fails the read
+		if n, err = c.Conn.Read(b); err == nil {
+			c.hello = nil
+			return n, nil
+		}
+	}
+}
