@@ -137,9 +137,12 @@ fuzz: ## fuzz each decoder for FUZZTIME (30s)
 
 ONLY ?= .
 compare: ## pushd beside other servers, in 12 minutes; writes the benchmarks page. ONLY=Publish, PUSHD_ROUNDS=20
-	cd integration/peers && $(GO) test -run '^$$' -bench '$(ONLY)' -benchtime 1x -timeout 60m .
+	cd integration/peers && $(GO) test -run '^$$' -bench '$(ONLY)' -skip Overload -benchtime 1x -timeout 60m .
 
-fleet: ## 100,000 WebSockets (PUSHD_SOCKETS) on storage and edge nodes; kills an edge (Linux, 5 GiB)
+overload: ## other users' latency beside reconnect storms and bulk work; writes the benchmarks page. ONLY=storm, PUSHD_BASELINE=/path/to/pushd
+	cd integration/peers && $(GO) test -run '^$$' -bench 'Overload/$(ONLY)' -benchtime 1x -timeout 60m .
+
+fleet: ## 100,000 WebSockets (PUSHD_SOCKETS) with TLS and tokens on storage and edge nodes; kills an edge (Linux, 5 GiB)
 	cd integration/peers && PUSHD_SOCKETS=$(or $(PUSHD_SOCKETS),100000) $(GO) test -run '^$$' -bench Fleet -benchtime 1x -timeout 20m .
 
 bench: ## start, restart, many topics and presence
