@@ -20,6 +20,7 @@ import (
 	"github.com/pushd/pushd/broker/leaders"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/internode"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -91,6 +92,9 @@ type Options struct {
 	// Damaged is called when a replica has to be rebuilt, since a segment is missing or differs from the other
 	// replicas; may be nil.
 	Damaged func(partition uint16, reason string)
+	// RaiseFloor is called before an entry is proposed that only nodes with a feature can read. It keeps older releases out
+	// of the cluster and its data directories, and must be cheap once it has; may be nil.
+	RaiseFloor func(context.Context, internode.Feature)
 }
 
 // Broker serves the publishers and readers of one node.
@@ -138,6 +142,9 @@ func New(o Options) *Broker {
 func newBroker(o Options) *Broker {
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.RaiseFloor == nil {
+		o.RaiseFloor = func(context.Context, internode.Feature) {}
 	}
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	o.TailBytes, o.ScrubRate = cmp.Or(o.TailBytes, replica.DefaultTailBytes), cmp.Or(o.ScrubRate, defaultScrubRate)
@@ -295,13 +302,24 @@ func (b *Broker) proposeHere(ctx context.Context, id uint16, entry []byte) (any,
 	if here == nil {
 		return nil, ErrNotLeader
 	}
-	if _, frozen := here.partition.Freeze(); frozen {
-		return nil, errFrozen
-	}
-	if err := RetentionOf(b).beforeProposal(ctx, here); err != nil {
+	if err := here.prepare(ctx); err != nil {
 		return nil, err
 	}
-	result, err := here.log.Propose(ctx, entry)
+	return here.replicate(ctx, entry)
+}
+
+// prepare precedes each entry. When it returns nil, the replica has applied all entries of earlier leaders, and its
+// policies are current or suspended.
+func (b *batcher) prepare(ctx context.Context) error {
+	if _, frozen := b.partition.Freeze(); frozen {
+		return errFrozen
+	}
+	return RetentionOf(b.broker).beforeProposal(ctx, b)
+}
+
+// replicate proposes an entry after [batcher.prepare], and returns Apply's result.
+func (b *batcher) replicate(ctx context.Context, entry []byte) (any, error) {
+	result, err := b.log.Propose(ctx, entry)
 	if result == replica.ErrFrozen {
 		return nil, errFrozen
 	}

@@ -85,6 +85,10 @@ func (x Expiry) OlderThan(age time.Duration) uint64 { return x.p.OlderThan(age) 
 // Removals are recorded only while the partition has consumers.
 func (x Expiry) TakeRemoved() []Place { return placesOf(x.p.TakeRemoved()) }
 
+// Crowded reports whether a topic's events from the oldest unfinished one onward have reached three quarters of the bound
+// at which it is full. If so, it returns the position of that event, and their number. It is cheap for other topics.
+func (x Expiry) Crowded(topic string) (oldest, events uint64, ok bool) { return x.p.Crowded(topic) }
+
 // Read returns an event even if retention has removed it. It returns nil if the record has left the disk or its topic
 // was deleted.
 func (x Expiry) Read(position uint64) (*Record, error) { return x.p.ReadExpired(position) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
@@ -12,6 +13,7 @@ import (
 	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/leaders"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/internode"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -181,7 +183,7 @@ func consumerInfo(p *replica.Replica, q ConsumerQuery, policies *catalog.Catalog
 			continue
 		}
 		if info.Risk == "" {
-			info.Risk = p.RetentionRisk(&c.State, selectors, policies)
+			info.Risk = p.RetentionRisk(id, &c.State, selectors, policies)
 		}
 		for _, o := range c.State.Open {
 			if o.Tries > o.Attempts && o.Next > now.UnixMilli() {
@@ -202,6 +204,9 @@ func (b *Broker) SaveProgress(ctx context.Context, partition uint16, list []cons
 	p := b.replica(partition)
 	if p == nil {
 		return ErrNotLeader
+	}
+	if slices.ContainsFunc(list, func(c consumer.Consumer) bool { return c.State.Redelivery.End != 0 }) {
+		b.options.RaiseFloor(ctx, internode.Consumers)
 	}
 	return b.changeConsumers(ctx, partition, p.ProgressOf(list))
 }

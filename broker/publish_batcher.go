@@ -35,6 +35,7 @@ type batcher struct {
 type duties struct {
 	sendingTime atomic.Bool  // an entry that tells the time is under way
 	restoredAt  atomic.Int64 // when this node last proposed a part of a backup, in nanoseconds since 1970
+	needsHolds  atomic.Bool  // a restore exceeds the default limits, which must spare its events
 	maintaining atomic.Bool  // [Retention.maintain] is running
 	compared    atomic.Pointer[comparison]
 	proposing   chan struct{} // capacity 1: held while the leader decides on a change of policies and proposes it
@@ -175,7 +176,7 @@ func (b *batcher) propose(ctx context.Context, batch []*submission) {
 	for _, s := range batch {
 		entry = append(entry, s.proposals...)
 	}
-	result, err := b.broker.proposeHere(ctx, b.partition.ID(), command.FinishPublish(entry))
+	result, err := b.proposePublish(ctx, command.FinishPublish(entry))
 	results, ok := result.([]command.Result)
 	if err == nil && (!ok || len(results) != events) {
 		err = fmt.Errorf("the partition returned %v", result)
@@ -188,6 +189,17 @@ func (b *batcher) propose(ctx context.Context, batch []*submission) {
 			s.results, results = results[:s.events:s.events], results[s.events:]
 		}
 	}
+}
+
+// proposePublish is [Broker.proposeHere] for a publish command, to which it adds the room of topics that are nearly full.
+func (b *batcher) proposePublish(ctx context.Context, entry []byte) (any, error) {
+	if b.broker.batcherOf(b.partition.ID()) != b {
+		return nil, ErrNotLeader
+	}
+	if err := b.prepare(ctx); err != nil {
+		return nil, err
+	}
+	return b.replicate(ctx, command.AppendRooms(entry, b.partition.Rooms(entry, (maxEntries-1)*command.MaxEvents)))
 }
 
 // findOriginal completes the answer to a duplicate of an event with a generated id. Replicas know only the position of

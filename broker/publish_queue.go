@@ -120,6 +120,16 @@ func (q *queue) mayGo(p *pending) bool {
 	return !sending
 }
 
+// mustFollow reports whether the event ends a topic of which a batch has an earlier event of the same request. A full topic
+// may refuse that one but accepts its end, so the end waits for the answer.
+func (p *pending) mustFollow(batch []*pending) bool {
+	if !p.Event.End || p.request.isUnordered {
+		return false
+	}
+	consumers, _ := p.request.catalog.SplitWebhooks()
+	return len(consumers) > 0 && slices.ContainsFunc(batch, func(o *pending) bool { return o.request == p.request && o.Event.Topic == p.Event.Topic })
+}
+
 // run sends batches until nothing can be sent.
 func (q *queue) run() {
 	var batch, refused []*pending
@@ -153,6 +163,7 @@ func (q *queue) nextBatch(sent []*pending) (batch, refused []*pending, why []com
 		return nil, nil, nil
 	}
 	size, kept := 0, q.waiting[:0]
+	var ends []string // topics whose end waits for the next batch
 	for i, p := range q.waiting {
 		size += p.Size()
 		if i == 2*command.MaxEvents || len(batch) == command.MaxEvents || len(batch) > 0 && size > maxBatchBytes {
@@ -161,9 +172,11 @@ func (q *queue) nextBatch(sent []*pending) (batch, refused []*pending, why []com
 		}
 		err := p.request.failureOf(p.Event.Topic)
 		switch {
-		case !q.mayGo(p):
+		case !q.mayGo(p) || slices.Contains(ends, p.Event.Topic):
 			size -= p.Size()
 			kept = append(kept, p)
+		case p.mustFollow(batch):
+			kept, ends = append(kept, p), append(ends, p.Event.Topic)
 		case err != nil:
 			q.unanswered[p.routedBy()]--
 			refused, why = append(refused, p), append(why, command.Result{Err: err})

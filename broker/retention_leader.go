@@ -33,6 +33,7 @@ func RetentionOf(b *Broker) Retention { return Retention{b} }
 type comparison struct {
 	logged   *replica.Policies
 	revision uint64
+	holds    bool
 }
 
 // Propagate returns nil once no partition can trim later events by policies older than the catalog's at index, which
@@ -69,6 +70,11 @@ func (k Retention) Settle(ctx context.Context, partition uint16) {
 // Logged reports whether a replica on this node has policies in its log, which nodes below protocol version 5 cannot read.
 func (k Retention) Logged() bool {
 	return slices.ContainsFunc(k.b.replicas(), func(p *replica.Replica) bool { return p.Policies().Sequence() > 0 })
+}
+
+// Holds reports whether a replica on this node keeps unfinished events, which nodes below protocol version 10 cannot read.
+func (k Retention) Holds() bool {
+	return slices.ContainsFunc(k.b.replicas(), func(p *replica.Replica) bool { return p.Policies().Holds() })
 }
 
 // servePolicies handles a request of Propagate on a partition's leader.
@@ -176,8 +182,11 @@ func (u *policyUpdate) run(ctx context.Context) error {
 		return ctx.Err()
 	}
 	wasHeld := u.here.partition.IsHeld()
-	for entry := u.next(); entry != nil; entry = u.next() {
-		if _, err := u.here.log.Propose(ctx, entry); err != nil {
+	for c := u.next(); c != nil; c = u.next() {
+		if c.Holds && !u.here.partition.Policies().Holds() {
+			u.b.options.RaiseFloor(ctx, internode.Holds)
+		}
+		if _, err := u.here.log.Propose(ctx, c.Encode()); err != nil {
 			return err
 		}
 		u.force = false
@@ -198,37 +207,62 @@ func (u *policyUpdate) needsConfirmation() bool {
 	return fresh && u.mayLog(u.here.partition) && (u.writing || u.here.partition.End() > 0)
 }
 
-// next returns the entry to propose, or nil if the log needs none.
-func (u *policyUpdate) next() []byte {
+// next returns the change to propose, or nil if the log needs none.
+func (u *policyUpdate) next() *command.PolicyChange {
 	view, logged := u.b.options.Catalog, u.here.partition.Policies()
 	fresh := view.Fresh() // first, so that it holds for the version below
 	current, index := view.Version()
 	_, recoveries := wire.Recoveries(current.ClusterID)
 	revision := uint64(recoveries)<<48 | index // a recovery can shorten the catalog's log
-	c := command.PolicyChange{Sequence: logged.Sequence() + 1, Revision: logged.Revision(), Suspended: !fresh || !logged.Active() && !u.confirmed}
-	last := u.here.compared.Load()
-	known := logged.Active() && !u.force && last != nil && *last == comparison{logged, revision}
+	c := command.PolicyChange{Sequence: logged.Sequence() + 1, Revision: logged.Revision(), Suspended: !fresh || !logged.Active() && !u.confirmed, Holds: logged.Holds()}
+	last, now := u.here.compared.Load(), comparison{logged, revision, c.Holds || u.wantsHolds(current)}
+	known := logged.Active() && !u.force && last != nil && *last == now
 	if !c.Suspended && !known && (revision >= logged.Revision() || !logged.Active()) {
-		edits := logged.EditsTo(current)
-		if len(edits) == 0 {
-			u.here.compared.Store(&comparison{logged, revision})
+		c.Revision, c.Edits, c.Holds = revision, logged.EditsTo(current), now.holds || catalog.HasWhenFull(current)
+		if c.Holds {
+			c.Holders = logged.HolderEditsTo(current)
 		}
-		c.Revision, c.Edits = revision, editsOfOneEntry(edits)
-		c.Suspended = len(c.Edits) < len(edits)
+		if !changes(&c, logged) {
+			u.here.compared.Store(new(now))
+		}
+		c.Suspended = cutToOneEntry(&c)
 	}
-	if len(c.Edits) == 0 && c.Suspended != logged.Active() && (!u.force || logged.Sequence() == 0) {
+	if !changes(&c, logged) && c.Suspended != logged.Active() && (!u.force || logged.Sequence() == 0) {
 		return nil
 	}
-	return c.Encode()
+	return new(c)
 }
 
-// editsOfOneEntry returns the leading edits that fit into a log entry.
-func editsOfOneEntry(edits []catalog.PolicyEdit) []catalog.PolicyEdit {
+// wantsHolds reports whether the partition has a reason to keep unfinished events, and all nodes can. Until then its log
+// keeps a format that older releases read.
+func (u *policyUpdate) wantsHolds(current *catalog.Catalog) bool {
+	consumers, _ := current.SplitWebhooks()
+	return (len(consumers) > 0 || u.here.needsHolds.Load()) && u.b.options.has(internode.Holds)
+}
+
+// changes reports whether a change alters any limit of the logged policies.
+func changes(c *command.PolicyChange, logged *replica.Policies) bool {
+	return len(c.Edits) > 0 || len(c.Holders) > 0 || c.Holds != logged.Holds()
+}
+
+// cutToOneEntry keeps the leading edits of a change that fit into a log entry, and reports whether it has dropped any.
+func cutToOneEntry(c *command.PolicyChange) bool {
 	size := 0
-	for i, e := range edits {
+	for i, e := range c.Edits {
 		if size += policyEditBytes + len(e.Policy.Pattern) + len(e.Policy.MaxAge) + len(e.Policy.Presence); i > 0 && size > maxBatchBytes {
-			return edits[:i]
+			c.Edits, c.Holders = c.Edits[:i], nil
+			return true
 		}
 	}
-	return edits
+	for i, h := range c.Holders {
+		size += policyEditBytes + len(h.ID)
+		for _, topic := range h.Topics {
+			size += len(topic) + 2
+		}
+		if i > 0 && size > maxBatchBytes {
+			c.Holders = c.Holders[:i]
+			return true
+		}
+	}
+	return false
 }

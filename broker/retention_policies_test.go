@@ -66,13 +66,18 @@ type viewFixture struct {
 }
 
 func newViewFixture(t *testing.T, logsPolicies bool) *viewFixture {
+	return newViewFixtureWith(t, Options{LogsPolicies: func() bool { return logsPolicies }})
+}
+
+func newViewFixtureWith(t *testing.T, o Options) *viewFixture {
 	source := &laggingCatalog{machine: catalog.NewStateMachine()}
 	source.entries = [][]byte{catalog.CreateCluster{ClusterID: testCluster, Partitions: 1, Node: catalog.PutNode{ID: "self"}}.Encode()}
 	view := catalog.NewView(source.machine, source)
 	if err := view.Confirm(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	b := New(Options{Self: "self", Dir: t.TempDir(), Catalog: view, LogsPolicies: func() bool { return logsPolicies }})
+	o.Self, o.Dir, o.Catalog = "self", t.TempDir(), view
+	b := New(o)
 	t.Cleanup(b.Close)
 	log := &memoryLog{partition: b.ensureReplica(0)}
 	b.OpenPartition(0, log)

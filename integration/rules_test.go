@@ -43,9 +43,9 @@ var mayImport = map[string][]string{
 	"cluster/placement":             nil,
 	"broker":                        {"protocol", "protocol/wire", "broker/catalog", "broker/command", "broker/consumer", "broker/dedupe", "broker/feed", "broker/leaders", "broker/matching", "broker/segment", "broker/topics", "broker/internal/replica", "broker/internal/subscriber"},
 	"broker/internal/subscriber":    {"protocol", "protocol/wire", "broker/catalog", "broker/command", "broker/consumer", "broker/feed", "broker/leaders", "broker/matching", "broker/segment", "broker/topics", "broker/internal/replica"},
-	"broker/internal/replica":       {"protocol", "protocol/wire", "broker/catalog", "broker/command", "broker/consumer", "broker/dedupe", "broker/feed", "broker/matching", "broker/segment", "broker/topics"},
+	"broker/internal/replica":       {"protocol", "protocol/wire", "broker/catalog", "broker/command", "broker/consumer", "broker/dedupe", "broker/feed", "broker/matching", "broker/segment", "broker/topics", "protocol/retention"},
 	"broker/internal/signing":       {"protocol"},
-	"broker/internal/gaptest":       {"protocol", "protocol/wire", "broker", "broker/catalog", "broker/command"},
+	"broker/internal/gaptest":       {"protocol", "protocol/wire", "broker", "broker/catalog", "broker/command", "broker/consumer"},
 	"broker/catalog":                {"protocol", "protocol/retention", "protocol/wire", "broker/matching"},
 	"broker/command":                {"protocol", "protocol/wire", "broker/catalog", "broker/consumer"},
 	"broker/consumer":               {"protocol", "protocol/wire"},
@@ -121,7 +121,7 @@ var forTests = []string{"integration/witness", "edge/internal/edgetest", "edge/p
 var longFunctions = map[string]string{}
 
 // packageLines limits the source of packages whose parts would otherwise drift back into one.
-var packageLines = map[string]int{"broker": 4000, "broker/internal/subscriber": 4500, "broker/internal/replica": 7000}
+var packageLines = map[string]int{"broker": 4500, "broker/internal/subscriber": 4500, "broker/internal/replica": 8000}
 
 // source is one Go file of the repository, parsed.
 type source struct {

@@ -10,10 +10,13 @@ import (
 
 // formatVersion is the newest version of log entries and snapshots. JSON without a version is version 1. The keys are pinned
 // by struct tags. A new command or field needs a new peer protocol version, because older nodes ignore it or stop.
-const formatVersion = 3
+const formatVersion = 4
 
 // version returns the version that an entry is written with. Entries of version 1 omit it.
 func (e *entry) version() int {
+	if e.PutPolicy != nil && e.PutPolicy.Policy.WhenFull != "" {
+		return 4
+	}
 	if e.PutWebhook != nil && e.PutWebhook.Webhook.isConsumer() {
 		return 3
 	}
@@ -25,6 +28,9 @@ func (e *entry) version() int {
 
 // version returns the oldest version that can hold the catalog.
 func (c *Catalog) version() int {
+	if HasWhenFull(c) {
+		return 4
+	}
 	if consumers, _ := c.SplitWebhooks(); len(consumers) > 0 {
 		return 3
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/protocol"
 )
 
 const (
@@ -51,7 +52,7 @@ func TestStoredLogsAndSnapshotsOpenWhole(t *testing.T) {
 }
 
 func TestTheCatalogStopsAtDataOfANewerVersion(t *testing.T) {
-	for _, text := range []string{`{"split":{}}`, `{"version":4}`, `{"put_node":{"ID":"1","Rack":"r"}}`, `{"Policies":[{"pattern":"a","hold":true}]}`} {
+	for _, text := range []string{`{"split":{}}`, `{"version":5}`, `{"put_node":{"ID":"1","Rack":"r"}}`, `{"Policies":[{"pattern":"a","hold":true}]}`} {
 		m := catalog.NewStateMachine()
 		applied, _ := m.Apply(1, []byte(text)).(error)
 		later, _ := m.Apply(2, []byte(storedLog[0])).(error)
@@ -70,6 +71,25 @@ func TestAMalformedEntryIsRefusedWithoutStopping(t *testing.T) {
 	for _, text := range []string{``, `{`, `{}`, `{"put_webhook":{}}`} {
 		if refused := m.Apply(1, []byte(text)); refused == nil || m.Err() != nil {
 			t.Errorf("%q: got %v and Err %v, want only a refusal", text, refused, m.Err())
+		}
+	}
+}
+
+func TestOnlyAPolicyThatRejectsNeedsVersion4(t *testing.T) {
+	const policy = `{"pattern":"a","when_full":"reject"}`
+	entry := catalog.PutPolicy{Policy: protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullReject}}.Encode()
+	if want := `{"version":4,"put_policy":{"Policy":` + policy + `}}`; string(entry) != want {
+		t.Errorf("got %s, want %s", entry, want)
+	}
+	m := catalog.NewStateMachine()
+	for i, step := range []struct {
+		entry []byte
+		want  string
+	}{{entry, `{"version":4,`}, {catalog.DeletePolicy{Pattern: "a"}.Encode(), `{"version":1,`}} {
+		m.Apply(uint64(i+1), step.entry)
+		var got strings.Builder
+		if s, err := m.Snapshot(); err != nil || s.Persist(&got) != nil || !strings.HasPrefix(got.String(), step.want) {
+			t.Errorf("after %s: got the snapshot %s (%v), want %s", step.entry, &got, err, step.want)
 		}
 	}
 }

@@ -28,6 +28,19 @@ type Limits struct {
 	Events, Bytes uint64
 	Policies      *protocol.Policy // identifies the list of policies that the limits come from: see PoliciesID
 	Since         int64            // nanoseconds since 1970 when this node learned that list
+	Hold          Hold             // zero unless the topic keeps unfinished events; only a partition's log decides that
+}
+
+// Hold has the limits of a topic that spare the events which a consumer has not finished. They apply beside those of
+// [Limits], which remove any event.
+type Hold struct {
+	KeepEvents, KeepBytes uint64 // finished events beyond these are removed
+	FullEvents, FullBytes uint64 // publishes are refused once the events from the oldest unfinished one on reach these
+}
+
+// HasWhenFull reports whether nodes below peer protocol 10 cannot read one of a catalog's policies.
+func HasWhenFull(c *Catalog) bool {
+	return slices.ContainsFunc(c.Policies, func(p protocol.Policy) bool { return p.WhenFull != "" })
 }
 
 // PoliciesID identifies a list of policies: a changed list is a new one.
@@ -61,7 +74,7 @@ func (c *Catalog) Policy(topic string) (protocol.Policy, bool) {
 // PolicyInForce returns a topic's policy, with defaults for the fields that it does not set.
 func (c *Catalog) PolicyInForce(topic string) protocol.Policy {
 	p, _ := c.Policy(topic)
-	return retention.WithDefaults(p)
+	return retention.WithDefaultsFor(topic, p)
 }
 
 // insertPolicy adds a policy to a sorted list that lacks its pattern.

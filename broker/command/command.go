@@ -108,7 +108,14 @@ func ReadProposal(r *wire.BinaryReader) (p Proposal) {
 // SkipProposal skips an encoded proposal, and reports whether its event has an id. It fails where ReadProposal would
 // fail.
 func SkipProposal(r *wire.BinaryReader) (hasID bool) {
-	flags := r.Byte()
+	flags := skipConditions(r)
+	r.SkipEvent()
+	return flags&flagMakeID == 0
+}
+
+// skipConditions skips what precedes a proposal's event.
+func skipConditions(r *wire.BinaryReader) (flags byte) {
+	flags = r.Byte()
 	if flags&flagIfMatch != 0 {
 		r.Uvarint()
 	}
@@ -117,8 +124,7 @@ func SkipProposal(r *wire.BinaryReader) (hasID bool) {
 		r.Uvarint()
 		r.Uvarint()
 	}
-	r.SkipEvent()
-	return flags&flagMakeID == 0
+	return flags
 }
 
 func appendHead(dst []byte, kind Kind, now int64) []byte {
@@ -158,6 +164,7 @@ type Command struct {
 	Time      int64
 	IDKey     uint64 // key for generated event ids; 0: some replicas are too old to generate any
 	Proposals []Proposal
+	Rooms     []Room
 	Topic     string
 	Consumers []consumer.Change
 	Unused    []UnusedTopic
@@ -173,10 +180,10 @@ type Command struct {
 func Decode(entry []byte, room []Proposal) (c Command, err error) {
 	r := wire.NewSharedReader(entry)
 	v := r.Byte()
-	if v == 0 || v > versionMakesID+versionExtended {
-		return c, fmt.Errorf("%w: log entry of version %d, this pushd reads %d; upgrade this node", ErrNewer, v, versionMakesID+versionExtended)
+	if v == 0 || v > versionMakesID+versionHolds {
+		return c, fmt.Errorf("%w: log entry of version %d, this pushd reads %d; upgrade this node", ErrNewer, v, versionMakesID+versionHolds)
 	}
-	if c.Kind, c.Time = Kind(r.Byte()), int64(r.Uvarint()); v == versionMakesID || v == versionMakesID+versionExtended {
+	if c.Kind, c.Time = Kind(r.Byte()), int64(r.Uvarint()); baseVersion(v) == versionMakesID {
 		c.IDKey = r.Fixed64()
 	}
 	switch c.Kind {
@@ -184,6 +191,9 @@ func Decode(entry []byte, room []Proposal) (c Command, err error) {
 		c.Proposals = room[:0]
 		for range r.Count(MaxEvents, MinProposalBytes) {
 			c.Proposals = append(c.Proposals, ReadProposal(r))
+		}
+		if v > versionHolds {
+			c.Rooms = readRooms(r)
 		}
 	case Delete:
 		c.Topic = r.Text(protocol.MaxTopicBytes)
@@ -199,7 +209,9 @@ func Decode(entry []byte, room []Proposal) (c Command, err error) {
 	case CompareChecksum:
 		c.Checksum = Checksum{r.Uvarint(), int64(r.Uvarint()), uint32(r.Uvarint())}
 	case SetPolicies:
-		c.Policies = ReadPolicyChange(r)
+		if c.Policies = ReadPolicyChange(r); v > versionHolds {
+			c.Policies.ReadHolds(r)
+		}
 	case Split:
 		c.Split = ReadSplitStep(r)
 	case LoseQuorum:

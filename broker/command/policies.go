@@ -19,10 +19,21 @@ type PolicyChange struct {
 	Revision  uint64 // orders the catalog versions that the policies come from
 	Suspended bool   // the resulting policies may be stale or incomplete, and must not remove events
 	Edits     []catalog.PolicyEdit
+
+	// Holds says that the change has the format of peer protocol 10, which adds Holders and the policies' WhenFull. From the
+	// first such change on, the partition keeps unfinished events, and all its changes have that format.
+	Holds   bool
+	Holders []Holder // edits
 }
 
 // Encode returns the log entry. It carries no time, so a policy change never ages events.
-func (c *PolicyChange) Encode() []byte { return c.Append(appendHead(nil, SetPolicies, 0)) }
+func (c *PolicyChange) Encode() []byte {
+	entry := c.Append(appendHead(nil, SetPolicies, 0))
+	if c.Holds {
+		entry[0] += versionHolds
+	}
+	return entry
+}
 
 // Append encodes the change without an entry's head.
 func (c *PolicyChange) Append(dst []byte) []byte {
@@ -34,6 +45,9 @@ func (c *PolicyChange) Append(dst []byte) []byte {
 			dst = wire.AppendBytes(dst, text)
 		}
 		dst = wire.AppendUvarints(dst, e.Policy.MaxEvents, e.Policy.MaxBytes)
+	}
+	if c.Holds {
+		return c.appendHolds(dst)
 	}
 	return dst
 }

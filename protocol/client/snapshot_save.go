@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -55,7 +56,8 @@ type BackupResult struct {
 }
 
 // Backup is [Admin.SaveSnapshot] with options. If w is a regular file and the snapshot needs nothing of format 2, it is
-// written in format 1, which every release reads. Only a snapshot with consumers has format 4.
+// written in format 1, which every release reads. Only a snapshot with consumers has format 4, and only one
+// with a policy that rejects publishes format 8.
 func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (BackupResult, error) {
 	b := backup{admin: a, options: o, out: bufio.NewWriter(w)}
 	markPlain := plainMarker(w)
@@ -122,7 +124,9 @@ func (b *backup) saveHead(ctx context.Context) error {
 		preamble = wire.AppendSnapshotPreambleWithConsumers(nil)
 	}
 	text, err := wire.AppendSnapshotHead(nil, head)
-	copy(text, preamble)
+	if b.extended = !bytes.HasPrefix(text, wire.AppendSnapshotPreamble(nil, false)); !b.extended { // else the head needs a later format
+		copy(text, preamble)
+	}
 	return b.write(text, err)
 }
 

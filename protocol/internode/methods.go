@@ -43,6 +43,7 @@ const (
 	Stats          uint8 = 216 // what the called node's clients did lately
 	CatalogEnd     uint8 = 217 // how far the catalog's leader has applied its log
 	Leases         uint8 = 218 // a step of a consumer's pull, ack, nack or extend
+	Floor          uint8 = 219 // data that needs a peer protocol version is about to be stored
 	Rejections     uint8 = 236 // the requests that the called node has refused lately
 	Repair         uint8 = 240 // rebuild a replica
 	Pusher         uint8 = 244 // a query about the called node's Pusher connections

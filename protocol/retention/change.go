@@ -17,6 +17,7 @@ type Change struct {
 	MaxEvents string
 	MaxBytes  string // such as 4096 or 10MB
 	Presence  string // off, on or log
+	WhenFull  string // drop, reject or default
 }
 
 // Apply returns p with the change applied. A count of 0 and an age of "null" mean the
@@ -37,6 +38,15 @@ func (c Change) Apply(p protocol.Policy, inForce Limits) (_ protocol.Policy, err
 		if p.MaxBytes, err = parseCount(c.MaxBytes, input.Size, DefaultBytes, inForce.Bytes); err != nil {
 			return p, protocol.BadRequest.Errorf(`max_bytes: %v; use "unlimited" for no limit`, err)
 		}
+	}
+	switch whenFull := keyword(c.WhenFull); whenFull {
+	case "":
+	case protocol.WhenFullDrop, "default":
+		p.WhenFull = "" // which older nodes can store
+	case protocol.WhenFullReject:
+		p.WhenFull = whenFull
+	default:
+		return p, protocol.BadRequest.Errorf("when_full %s: must be drop or reject", protocol.Quote(c.WhenFull))
 	}
 	switch presence := keyword(c.Presence); presence {
 	case "", "off", "on", "log":

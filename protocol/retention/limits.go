@@ -18,6 +18,16 @@ const (
 	DefaultBytes  = 64 << 20
 )
 
+// Limits of a consumer's dead letters whose policy does not set them. Their number is unlimited.
+const (
+	DefaultDeadLetterAge   = 14 * 24 * time.Hour
+	DefaultDeadLetterBytes = 1 << 30
+)
+
+// DefaultBacklogBytes is the size of a topic's events, from the oldest that a consumer has not finished, at which the
+// topic is full, unless its policy sets max_bytes.
+const DefaultBacklogBytes = 1 << 30
+
 // The stored values of "unlimited". They are ordinary limits, so every node and client
 // version can read them.
 const (
@@ -41,16 +51,28 @@ func LimitsOf(p protocol.Policy) Limits {
 	return l
 }
 
+// LimitsFor is [LimitsOf] with the defaults of a topic or pattern, which are higher for the dead letters of consumers.
+func LimitsFor(topic string, p protocol.Policy) Limits {
+	if strings.HasPrefix(topic, protocol.ConsumerDeadPrefix) {
+		p.MaxAge = cmp.Or(p.MaxAge, formatAge(DefaultDeadLetterAge))
+		p.MaxEvents, p.MaxBytes = cmp.Or(p.MaxEvents, UnlimitedCount), cmp.Or(p.MaxBytes, DefaultDeadLetterBytes)
+	}
+	return LimitsOf(p)
+}
+
 // Below reports whether any limit of l is lower than the same limit of other.
 func (l Limits) Below(other Limits) bool {
 	return l.Age < other.Age || l.Events < other.Events || l.Bytes < other.Bytes
 }
 
 // WithDefaults returns the policy with every omitted field set to its default.
-func WithDefaults(p protocol.Policy) protocol.Policy {
-	l := LimitsOf(p)
+func WithDefaults(p protocol.Policy) protocol.Policy { return WithDefaultsFor(p.Pattern, p) }
+
+// WithDefaultsFor is [WithDefaults] with the defaults of a topic: see [LimitsFor].
+func WithDefaultsFor(topic string, p protocol.Policy) protocol.Policy {
+	l := LimitsFor(topic, p)
 	p.MaxAge, p.MaxEvents, p.MaxBytes = cmp.Or(p.MaxAge, formatAge(l.Age)), l.Events, l.Bytes
-	p.Presence = cmp.Or(p.Presence, "on")
+	p.Presence, p.WhenFull = cmp.Or(p.Presence, "on"), cmp.Or(p.WhenFull, protocol.WhenFullDrop)
 	return p
 }
 

@@ -61,6 +61,9 @@ func Inherit(policies []protocol.Policy, pattern string) protocol.Policy {
 		if other.Bytes > have.Bytes {
 			inherited.MaxBytes = p.MaxBytes
 		}
+		if p.WhenFull == protocol.WhenFullReject {
+			inherited.WhenFull = p.WhenFull
+		}
 	}
 	return inherited
 }

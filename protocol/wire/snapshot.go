@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
@@ -21,12 +22,13 @@ import (
 //	kind 1: head, JSON   2: event, as AppendEvent   3: end, JSON
 //	version 2 adds extended events, 4: revocation, JSON (before the events) and 5: webhook, JSON (after them)
 //	version 4 adds 6: consumer, JSON (after the events)
+//	version 8 adds when_full to the head's policies
 //
 // The first frame is the head and the last one the end, so that a truncated file is
 // noticed. The events of a topic are in their order.
 const (
 	snapshotMagic   = "pushdsnp"
-	snapshotVersion = 4 // the newest; a power of two, so that no flipped bit turns one version into another
+	snapshotVersion = 8 // the newest; a power of two, so that no flipped bit turns one version into another
 
 	snapshotHead       byte = 1
 	snapshotEvent      byte = 2
@@ -80,11 +82,15 @@ func AppendSnapshotPreamble(dst []byte, extended bool) []byte {
 
 // AppendSnapshotPreambleWithConsumers is [AppendSnapshotPreamble] for a file that may also have consumers (format 4).
 func AppendSnapshotPreambleWithConsumers(dst []byte) []byte {
-	return binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), snapshotVersion)
+	return binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), 4)
 }
 
-// AppendSnapshotHead appends the beginning of a snapshot file: the preamble of format 1, and the head.
+// AppendSnapshotHead appends the beginning of a snapshot file: the preamble of format 1, and the head. If a policy has
+// WhenFull, which older readers would ignore, the preamble is that of format 8, and the file may have any frame.
 func AppendSnapshotHead(dst []byte, h *SnapshotHead) ([]byte, error) {
+	if slices.ContainsFunc(h.Policies, func(p protocol.Policy) bool { return p.WhenFull != "" }) {
+		return appendJSONFrame(binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), snapshotVersion), snapshotHead, h)
+	}
 	return appendJSONFrame(AppendSnapshotPreamble(dst, false), snapshotHead, h)
 }
 

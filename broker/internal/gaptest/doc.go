@@ -13,6 +13,8 @@
 //	stall      paging makes no progress
 //	rejected   a node rejects a cursor that a node has issued
 //	size       an up-to-date cursor holds more than positions
+//	bound      a full topic accepts a publish, or another one refuses it
+//	retained   a replica that has applied the log lacks an event that is not due, or has one that is
 //
 // Gaps may overlap and include delivered events. A gap may be needless only for events that a replica has removed ahead
 // of its log, or that precede a lost quorum which the subscriber crosses. Only in such histories may a gap be late and
@@ -28,7 +30,11 @@
 //
 //	publish TOPIC...                 one batch
 //	delete TOPIC, purge TOPIC...     purge needs topics that are empty or deleted
-//	policy PATTERN [max-events=N] [max-age=D]
+//	policy PATTERN [max-events=N] [max-age=D] [when-full=reject]
+//	consumer NAME SELECTOR...        create it [after=START], or change its topics; needs protocol 10
+//	work NAME [behind=N]             finish its events, except the oldest of [failing=TOPIC] and all of [blocked=TOPIC]
+//	delete-consumer NAME
+//	compare                          resume all nodes, and check what each retains
 //	age D, skew NODE D               set all clocks forward, or one clock off
 //	wait D                           let background work run, which it does every 250ms
 //	roll                             end the active segments, so that they can be compacted

@@ -18,6 +18,7 @@ type generator struct {
 	topics   []string
 	selected [][]string // by subscriber
 	idle     bool       // no entry takes a position any more
+	holding  bool       // the history has consumers
 	lines    []string
 }
 
@@ -41,7 +42,9 @@ func history(seed uint64) []string {
 		g.add("publish a.0.{1..260}")
 	}
 	steps := 20 + g.IntN(50)
-	if g.IntN(8) == 0 {
+	if seed%4 == 0 {
+		deck = append(deck, g.withConsumers()...)
+	} else if g.IntN(8) == 0 {
 		g.beforeUpgrade(deck, steps/2)
 	}
 	idleFrom := g.IntN(3 * steps)
@@ -52,6 +55,9 @@ func history(seed uint64) []string {
 	g.subscribe()
 	for i := range len(g.selected) - 1 {
 		g.add("drain", name(i), g.node(), "limit="+g.pick("1", "2", "100", "100"))
+	}
+	if g.holding {
+		g.add("compare")
 	}
 	busy := g.topic()
 	g.add("policy", busy, "max-events=1")
@@ -165,7 +171,11 @@ func (g *generator) delete() {
 }
 
 func (g *generator) policy() {
-	g.add("policy", g.pick(allSelectors...), "max-events="+g.pick("1", "1", "2", "3", "9"), g.pick("", "", "max-age=2s", "max-age=1m"))
+	whenFull := ""
+	if g.holding {
+		whenFull = g.pick("", "when-full=reject", "when-full=reject")
+	}
+	g.add("policy", g.pick(allSelectors...), "max-events="+g.pick("1", "1", "2", "3", "9"), g.pick("", "", "max-age=2s", "max-age=1m"), whenFull)
 }
 
 // age moves the clocks. A publish then logs the time before any background pass.

@@ -30,6 +30,9 @@ func shrink(t *testing.T, commands []string, transcript string, v *violation) (s
 		if slices.Contains(shorter, "protocol 6") && !slices.Contains(shorter, "protocol 7") {
 			return false // the rules apply only from the upgrade on
 		}
+		if slices.Contains(commands, "protocol 10") && !slices.Contains(shorter, "protocol 10") {
+			return false
+		}
 		text, found := run(t, shorter)
 		if found == nil || found.kind != v.kind {
 			return false
@@ -55,4 +58,4 @@ func shrink(t *testing.T, commands []string, transcript string, v *violation) (s
 }
 
 // requiredWords says how many words precede the list, for the commands that take one.
-var requiredWords = map[string]int{"publish": 1, "purge": 1, "watch": 1, "select": 2, "subscribe": 3, "policy": 2}
+var requiredWords = map[string]int{"publish": 1, "purge": 1, "watch": 1, "select": 2, "subscribe": 3, "policy": 2, "consumer": 3}

@@ -157,7 +157,7 @@ func (w *world) execute(line string) {
 			w.purge(topic)
 		}
 	case "policy":
-		w.setPolicy(protocol.Policy{Pattern: a.words[0], MaxEvents: uint64(number(a.option("max-events", "0"))), MaxAge: a.option("max-age", "")})
+		w.setPolicy(protocol.Policy{Pattern: a.words[0], MaxEvents: uint64(number(a.option("max-events", "0"))), MaxAge: a.option("max-age", ""), WhenFull: a.option("when-full", "")})
 	case "age":
 		w.aged.Add(int64(duration(a.words[0])))
 	case "wait":
@@ -177,7 +177,9 @@ func (w *world) execute(line string) {
 			w.executeAs(s, name, a)
 		}
 	default:
-		w.executeOn(w.node(a.words[0]), name, a)
+		if !w.executeForConsumer(name, a) {
+			w.executeOn(w.node(a.words[0]), name, a)
+		}
 	}
 }
 

@@ -56,6 +56,22 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"rule 7: a removed selector forgets its start", "internal/subscriber/cursor_starts.go",
 		"if !hides(startOfRemoved(m)) {", "if false && !hides(startOfRemoved(m)) {", "silent",
 	},
+	{
+		"rule 2: a start does not complete the trim of a drained backlog", "internal/replica/moment.go",
+		"case len(r.trims) > 0 &&", "case false &&", "silent",
+	},
+	{
+		"holds: a single open event holds nothing back", "internal/replica/holders_progress.go",
+		"if o.stream || t.Retains(o.position) &&", "if o.stream || false &&", "wrong|bound|retained",
+	},
+	{
+		"holds: an expired event holds back until the replica has removed it", "internal/replica/holders_progress.go",
+		" && o.time >= cutoff", "", "retained|after-gap|silent|false",
+	},
+	{
+		"holds: a full topic takes one more event", "internal/replica/backlog.go",
+		"backlog.events + bound.events,", "backlog.events + bound.events + 1,", "bound",
+	},
 }
 
 const teethHistories = "3000" // within which each bug must be found

@@ -22,6 +22,7 @@ type truth struct {
 	lostQuorum int                 // serial number of the last entry that continues without a quorum; 0: none
 
 	rounded  map[int]bool // ids of events whose removal may have a late stamp
+	full     map[int]bool // ids of publishes that found their topic full
 	doubtful bool         // some removal does not follow from the log, so gaps of unknown range are legitimate
 }
 
@@ -30,6 +31,7 @@ type partitionTruth struct {
 	time     int64
 	policies *catalog.Catalog
 	active   bool
+	holdsTruth
 }
 
 type epoch struct {
@@ -49,6 +51,7 @@ type event struct {
 	id          int // the payload; ids ascend in each topic
 	epoch       *epoch
 	offset      int
+	position    uint64
 	time        int64
 	stored, due int // serial numbers
 }
@@ -56,7 +59,7 @@ type event struct {
 func newTruth() *truth {
 	return &truth{
 		routing: catalog.Routing{Base: 1}, partitions: []partitionTruth{{policies: &catalog.Catalog{}}},
-		epochs: map[string][]*epoch{}, events: map[int]*event{}, rounded: map[int]bool{},
+		epochs: map[string][]*epoch{}, events: map[int]*event{}, rounded: map[int]bool{}, full: map[int]bool{},
 	}
 }
 
@@ -80,9 +83,9 @@ func (t *truth) apply(e entry) {
 	p.time = max(p.time, c.Time)
 	switch c.Kind {
 	case command.Publish:
-		for _, q := range c.Proposals {
-			t.publish(e.partition, q.Event.Topic, number(string(q.Event.Data)))
-		}
+		t.publishAll(e.partition, &c)
+	case command.Consumers:
+		p.editStates(c.Consumers)
 	case command.Delete:
 		if open := t.open(c.Topic); open != nil {
 			p.position++
@@ -96,6 +99,7 @@ func (t *truth) apply(e entry) {
 		}
 	case command.SetPolicies:
 		p.policies, p.active = p.policies.EditPolicies(c.Policies.Edits, p.policies), !c.Policies.Suspended
+		p.editHolders(c.Policies.Holders)
 		t.each(e.partition, func(o *epoch) { o.limits = p.policies.LimitsOf(o.topic) })
 	case command.LoseQuorum:
 		p.position, p.active, t.lostQuorum = p.position+c.Leap, false, e.serial
@@ -114,14 +118,14 @@ func (t *truth) publish(partition uint16, topic string, id int) {
 		e = &epoch{topic: topic, partition: partition, numbers: []uint64{p.position}, limits: p.policies.LimitsOf(topic)}
 		t.epochs[topic] = append(t.epochs[topic], e)
 	}
-	t.events[id] = &event{id: id, epoch: e, offset: len(e.events) + 1, time: p.time, stored: t.serial, due: never}
+	t.events[id] = &event{id: id, epoch: e, offset: len(e.events) + 1, position: p.position, time: p.time, stored: t.serial, due: never}
 	e.events, e.lastPosition = append(e.events, t.events[id]), p.position
 }
 
 func (t *truth) expire(e *epoch) {
 	p := t.partitions[e.partition]
 	for _, oldest := range e.events[e.removed:] {
-		exceeds := uint64(len(e.events)-e.removed) > e.limits.Events || oldest.time+int64(e.limits.Age) < p.time
+		exceeds := uint64(len(e.events)-e.removed) > e.limits.Events && !p.rejects(e.topic) || oldest.time+int64(e.limits.Age) < p.time
 		if e.deleted == 0 && !e.purged && !(p.active && exceeds) {
 			return
 		}

@@ -33,8 +33,11 @@ func (w *world) publish(topics []string) {
 		w.published++
 		list[i].Event = protocol.Event{Topic: topic, Data: []byte(strconv.Itoa(w.published))}
 	}
-	for _, result := range w.leader.Load().broker().PublishBatch(context.Background(), list) {
-		must(result.Err)
+	if len(w.truth.partitions[0].holders) > 0 {
+		w.settle(w.leader.Load()) // until then, it counts expired events toward the bound
+	}
+	for i, result := range w.leader.Load().broker().PublishBatch(context.Background(), list) {
+		w.checkPublished(&list[i], result.Err)
 	}
 	synctest.Wait()
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -67,19 +68,20 @@ func (p *Replica) applyCommand(c *command.Command) any {
 	switch c.Kind {
 	case command.Publish:
 		results := make([]command.Result, len(c.Proposals))
-		p.records = make([]segment.Record, len(c.Proposals))
+		p.records, p.rooms = make([]segment.Record, len(c.Proposals)), roomsOf(c.Rooms)
 		for i := range c.Proposals {
 			results[i] = p.publish(&c.Proposals[i], c.IDKey)
 		}
+		p.trimGrown()
 		clear(c.Proposals) // they refer to the entry
-		p.proposals = c.Proposals
+		p.proposals, p.rooms = c.Proposals, nil
 		return results
 	case command.Delete:
 		if err := p.delete(c.Topic); err != nil {
 			return err
 		}
 	case command.Consumers:
-		if err := p.consumers.Apply(c.Consumers, p.time); err != nil {
+		if err := p.applyConsumers(c.Consumers); err != nil {
 			return err
 		}
 	case command.Forget:
@@ -120,6 +122,9 @@ func (p *Replica) publish(q *command.Proposal, idKey uint64) command.Result {
 			epoch = t.Epoch
 		}
 		if answer, done := p.producers.Check(producer, epoch, q); done {
+			if protocol.CodeOf(answer.Err) == protocol.SequenceMismatch { // a full topic has refused its predecessor
+				answer.Err = cmp.Or(p.rooms.check(&q.Event, t), answer.Err)
+			}
 			return answer
 		}
 	}
@@ -135,22 +140,16 @@ func (p *Replica) publish(q *command.Proposal, idKey uint64) command.Result {
 	if t != nil && t.Ended() { // after deduplication, so that a retry of an earlier event succeeds
 		return p.resultAfterEnd(t, q)
 	}
-	if err := checkOffset(q, t); err != nil {
+	if err := cmp.Or(p.rooms.check(&q.Event, t), checkOffset(q, t)); err != nil {
 		return command.Result{Err: err}
 	}
-	if t == nil {
-		t = p.createTopic(q.Event.Topic)
-	}
-	if !t.Exists() {
-		p.beginEpoch(t)
-	}
-	if t.Past != nil {
-		t.Past.Restore = 0 // the rest of a backup does not fit any more
-	}
+	t = p.openTopic(t, q.Event.Topic)
 	if q.Event.ID == "" && idKey != 0 {
 		q.Event.ID = dedupe.GeneratedID(idKey, t.Name, p.position+1, p.time)
 	}
-	e := p.storeNext(t, q.Event)
+	e, size := p.storeNext(t, q.Event)
+	p.rooms.use(t.Name, size)
+	p.noteGrowth(t, size)
 	if q.Named {
 		p.dedupe.Add(dedupe.SeenID{Key: id, Offset: e.Offset, Epoch: t.Epoch, Position: p.position, Time: e.Time, Publish: q.Event.Offset})
 	}
@@ -160,6 +159,21 @@ func (p *Replica) publish(q *command.Proposal, idKey uint64) command.Result {
 		p.producers.Record(producer, q, answer)
 	}
 	return answer
+}
+
+// openTopic prepares a topic for a publish, and creates it if t is nil.
+func (p *Replica) openTopic(t *topics.Topic, name string) *topics.Topic {
+	if t == nil {
+		t = p.createTopic(name)
+	}
+	if !t.Exists() {
+		p.beginEpoch(t)
+	}
+	if t.Past != nil && t.Past.Restore != 0 { // the rest of a backup does not fit any more, and the restore's hold ends
+		p.policies.catchUp(t)
+		t.Past.Restore, t.Limits = 0, nil
+	}
+	return t
 }
 
 // original returns the answer to an event whose id was stored before. t may be nil. If the id was generated, the answer
@@ -193,13 +207,14 @@ func checkOffset(q *command.Proposal, t *topics.Topic) error {
 	return protocol.OffsetMismatch.Errorf("the last offset of %s is %d, not %d; read the new events and retry", q.Event.Topic, last, *q.IfMatch).Expecting(last)
 }
 
-// storeNext stores an event as the topic's next. p.mu is held.
-func (p *Replica) storeNext(t *topics.Topic, e protocol.Event) protocol.Event {
+// storeNext stores an event as the topic's next, and returns it with the size of its record. p.mu is held.
+func (p *Replica) storeNext(t *topics.Topic, e protocol.Event) (stored protocol.Event, size uint64) {
 	e.Topic = t.Name // one copy for all events of the topic
 	e.Offset, e.Epoch, e.Time = t.Last+1, p.epochOf(t), p.time
 	p.policies.catchUp(t)
-	before := t.LastPosition
+	before, had := t.LastPosition, t.Bytes
 	p.store(t, &e)
+	size = t.Bytes - had
 	t.Last++
 	t.UnusedSince = 0
 	if e.End != t.Ended() {
@@ -208,7 +223,7 @@ func (p *Replica) storeNext(t *topics.Topic, e protocol.Event) protocol.Event {
 	p.extended = p.extended || wire.IsExtended(&e)
 	p.trimTopic(t, before, 0)
 	p.aging.expect(e.Time + int64(t.Limits.Age))
-	return e
+	return e, size
 }
 
 // beginEpoch begins the topic's next epoch at the next position.

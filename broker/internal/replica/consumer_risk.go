@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
@@ -10,8 +12,8 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// RetentionRisk describes a retention limit that a consumer's backlog approaches, and returns "" if there is none.
-func (p *Replica) RetentionRisk(s *consumer.State, selectors []protocol.Selector, policies *catalog.Catalog) (risk string) {
+// RetentionRisk describes a retention limit or a bound that a consumer's backlog approaches, and returns "" if there is none.
+func (p *Replica) RetentionRisk(id string, s *consumer.State, selectors []protocol.Selector, policies *catalog.Catalog) (risk string) {
 	open := p.oldestOpen(s)
 	p.eachRetaining(selectors, func(t *topics.Topic) {
 		after := s.Floor
@@ -22,10 +24,47 @@ func (p *Replica) RetentionRisk(s *consumer.State, selectors []protocol.Selector
 			return
 		}
 		if oldest := p.nextPosition(t, after); oldest != 0 && (s.Until == 0 || oldest <= s.Until) {
-			risk = p.riskOf(t, oldest, policies.LimitsOf(t.Name))
+			risk = p.riskFor(id, t, oldest, policies)
 		}
 	})
 	return risk
+}
+
+// riskFor describes the limit or the bound that a consumer's oldest unfinished event of a topic approaches. p.mu is held.
+func (p *Replica) riskFor(id string, t *topics.Topic, oldest uint64, policies *catalog.Catalog) string {
+	holders := p.policies.logged.Load().holders
+	if holders == nil {
+		return p.riskOf(t, oldest, policies.LimitsOf(t.Name))
+	}
+	limits := p.loggedLimits(t)
+	if h := limits.Hold; h.KeepEvents > 0 && !slices.Contains(slices.Collect(holders.of(t.Name)), id) {
+		limits.Events, limits.Bytes, limits.Hold = min(limits.Events, h.KeepEvents), min(limits.Bytes, h.KeepBytes), catalog.Hold{}
+	}
+	return cmp.Or(p.refusalRisk(t, oldest, limits), p.riskOf(t, oldest, limits))
+}
+
+// refusalRisk says whether the events of a topic from a position on make it full, or nearly so. p.mu is held.
+func (p *Replica) refusalRisk(t *topics.Topic, position uint64, limits catalog.Limits) string {
+	bound, ok := p.boundOf(t.Name, limits.Hold)
+	near := bound.threeQuarters()
+	if !ok || !(size{t.Events(), t.Bytes}).reaches(near) {
+		return ""
+	}
+	backlog := p.backlogFrom(t, max(position, p.firstUnfinished(t, &limits, true)), near.bytes)
+	amount := fmt.Sprintf("%d events, and its bound is %d", backlog.events, bound.events)
+	if backlog.events < near.events || backlog.events < bound.events && backlog.bytes >= bound.bytes {
+		amount = fmt.Sprintf("%d bytes, and its bound is %d", backlog.bytes, bound.bytes)
+	}
+	if p.shortOfSpace.Load() {
+		amount += " while the disk is short of space"
+	}
+	switch {
+	case backlog.reaches(bound):
+		return fmt.Sprintf("%s is full and refuses publishes: its backlog spans %s", t.Name, amount)
+	case backlog.reaches(near):
+		return fmt.Sprintf("%s will soon refuse publishes: its backlog spans %s", t.Name, amount)
+	}
+	return ""
 }
 
 // oldestOpen returns the position of each topic's oldest open event.

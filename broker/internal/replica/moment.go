@@ -96,22 +96,24 @@ func (p *Replica) isSettled(q *Query) bool {
 	defer p.mu.RUnlock()
 	r := p.policies
 	switch {
+	case len(r.trims) > 0 && (q.Owed.Any() || r.trimDueBy(q.Newest.Began) != ""): // they do not advance the moment
+		return false
 	case !q.Owed.Any() && r.settled != 0 && !topics.Earlier(r.settled, q.Newest.Since):
 		return true
 	case r.inPass || len(r.pending) > 0:
 		return false
 	}
-	return r.held() || p.aging.begun && p.aging.policies == r.current().PoliciesID() && p.aging.due >= p.time
+	return r.held() || p.aging.begun && p.aging.policies == r.current().id() && p.aging.due >= p.time
 }
 
 // settleTopic completes the removals that are due in one topic, without a pass over the others.
 func (p *Replica) settleTopic(name string) {
 	p.mu.RLock()
 	t := p.topics.Lookup(name)
-	due := p.policies.isLogged() && t != nil && t.Exists() && t.Events() > 0 && len(p.policies.pending) > 0
+	due := p.policies.isLogged() && t != nil && t.Exists() && t.Events() > 0 && (len(p.policies.pending) > 0 || p.policies.trims[name] != nil)
 	if !due && t != nil && p.policies.logged.Load().active && (!p.aging.begun || p.aging.due < p.time || p.policies.inPass) {
 		p.eachOf(t, t.RetainedAfter(), func(s *segment.Segment, i int) bool {
-			due = t.Limits == nil || t.Limits.Policies != p.policies.current().PoliciesID() || s.Time(i)+int64(t.Limits.Age) < p.time
+			due = t.Limits == nil || t.Limits.Policies != p.policies.current().id() || s.Time(i)+int64(t.Limits.Age) < p.time
 			return false
 		})
 	}
@@ -119,6 +121,9 @@ func (p *Replica) settleTopic(name string) {
 	if due {
 		p.mu.Lock()
 		defer p.mu.Unlock()
+		for ; p.policies.trims[name] != nil; p.yieldLock() {
+			p.policies.runTrims(name, trimChunk)
+		}
 		p.policies.enforce(p.topics.Find(name))
 	}
 }

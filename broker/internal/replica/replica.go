@@ -60,10 +60,13 @@ type Replica struct {
 	proposals []command.Proposal
 	records   []segment.Record
 	wakeups   wakeups
+	rooms     rooms
+	grown     []grownTopic
 
 	stagedIDs    idsSlot                   // for the next child
 	inheritedIDs idsSlot                   // from the parent, until the first Restore
 	suspected    atomic.Bool               // see [Replica.Suspect]
+	shortOfSpace atomic.Bool               // see [Replica.NoteSpace]
 	retainUntil  atomic.Pointer[time.Time] // no segment is rewritten before this time
 
 	mu sync.RWMutex // guards what follows, but not the segments' unwritten bytes
@@ -86,6 +89,7 @@ type Replica struct {
 	limits     map[catalog.Limits]*catalog.Limits // the different limits that topics have now
 	limitsFrom *protocol.Policy                   // identifies the policies that they come from
 	aging      aging
+	progress   progressCache
 	replaced   []string // paths of files that compaction has replaced, and that snapshots may still name
 	removed    []string // names of files that retention has removed, and that snapshots may still name
 
@@ -107,6 +111,7 @@ func New(o Options) *Replica {
 	p.policies = newReplicaPolicies(p)
 	p.policies.guarded = o.Guarded
 	p.lineage.Store(new(lineage))
+	p.progress.reset()
 	return p
 }
 

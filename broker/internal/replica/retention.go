@@ -134,7 +134,7 @@ func (p *Replica) trimAll(now, logTime time.Time) {
 func (p *Replica) trimChanged(now int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	policies := p.policies.current().PoliciesID()
+	policies := p.policies.current().id()
 	if p.aging.begun && p.aging.policies == policies || p.policies.held() && p.policies.horizon == 0 {
 		return
 	}
@@ -243,8 +243,8 @@ func (p *Replica) takeEmptySegments() (empty []*segment.Segment) {
 // held for writing.
 func (p *Replica) limitsOf(t *topics.Topic) *catalog.Limits {
 	current := p.policies.current()
-	if t.Limits == nil || t.Limits.Policies != current.PoliciesID() {
-		t.Limits = p.sharedLimits(current.LimitsOf(t.Name))
+	if t.Limits == nil || t.Limits.Policies != current.id() {
+		t.Limits = p.sharedLimits(current.limitsOf(t))
 	}
 	return t.Limits
 }

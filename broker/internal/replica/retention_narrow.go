@@ -13,12 +13,12 @@ const maxObsoleteLimits = 64
 
 // keepAging spares a change of few topics the pass over all topics: it keeps the cached limits of the others, and the
 // progress of expiry. p.mu is held for writing, and p.aging was begun for the policies before.
-func (p *Replica) keepAging(before *catalog.Catalog, prefixes []string) {
+func (p *Replica) keepAging(before rules, prefixes []string) {
 	affected, a := topicsBelow(p.topics, prefixes, enforceChunk), &p.aging
-	if len(affected) == enforceChunk || a.obsolete == maxObsoleteLimits || a.policies != before.PoliciesID() {
+	if len(affected) == enforceChunk || a.obsolete == maxObsoleteLimits || a.policies != before.id() {
 		return
 	}
-	id, limits := p.policies.current().PoliciesID(), make(map[catalog.Limits]*catalog.Limits, len(p.limits))
+	id, limits := p.policies.current().id(), make(map[catalog.Limits]*catalog.Limits, len(p.limits))
 	for _, l := range p.limits {
 		if l.Policies == a.policies {
 			l.Policies = id

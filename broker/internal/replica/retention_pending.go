@@ -18,7 +18,7 @@ const (
 // chunk. The result does not depend on when the rest is done: a topic catches up before it stores an event, and
 // enforcements commute, since each one only raises the topic's first offset to a value that the log determines.
 type enforcement struct {
-	policies *catalog.Catalog
+	rules    rules
 	position uint64
 	stamp    stamper
 	incoming bool     // the policies begin to apply at this point; otherwise they have applied before
@@ -27,8 +27,8 @@ type enforcement struct {
 }
 
 // schedule enforces policies on the topics with the given prefixes. p.mu is held for writing, and released at times.
-func (r *replicaPolicies) schedule(policies *catalog.Catalog, prefixes []string, incoming bool) {
-	e := &enforcement{policies: policies, position: r.p.position, stamp: r.p.stamper(r.p.now().UnixNano()), incoming: incoming, prefixes: prefixes}
+func (r *replicaPolicies) schedule(rules rules, prefixes []string, incoming bool) {
+	e := &enforcement{rules: rules, position: r.p.position, stamp: r.p.stamper(r.p.now().UnixNano()), incoming: incoming, prefixes: prefixes}
 	if !e.step(r.p, r.pending) {
 		r.pending = append(r.pending, e)
 	}
@@ -37,7 +37,7 @@ func (r *replicaPolicies) schedule(policies *catalog.Catalog, prefixes []string,
 	}
 }
 
-// finish completes the enforcements that are pending. A snapshot does not store them, so it must follow this call.
+// finish completes the enforcements and trims that are pending. A snapshot does not store them, so it must follow this call.
 func (r *replicaPolicies) finish() {
 	r.p.mu.Lock()
 	defer r.p.mu.Unlock()
@@ -46,6 +46,7 @@ func (r *replicaPolicies) finish() {
 			r.advance()
 		}
 	}
+	r.finishTrims()
 }
 
 // advance does a chunk of the oldest enforcement. p.mu is held for writing, and released once.
@@ -91,7 +92,7 @@ func (e *enforcement) step(p *Replica, earlier []*enforcement) (done bool) {
 
 func (e *enforcement) apply(p *Replica, t *topics.Topic) {
 	if t.LastPosition <= e.position { // a topic with later events has caught up
-		limits := e.policies.LimitsOf(t.Name)
+		limits := e.rules.limitsOf(t)
 		p.enforceLimits(t, &limits, e.stamp, e.incoming)
 	}
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -11,9 +12,10 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// Policies is a partition's replicated copy of the catalog's policies. It is immutable.
+// Policies is a partition's replicated copy of the catalog's policies, and of its consumers' topics. It is immutable.
 type Policies struct {
 	list     *catalog.Catalog // holds only policies
+	holders  *holders         // nil until the first change of peer protocol 10
 	sequence uint64           // of the last change; 0: the log has none
 	revision uint64           // of the catalog that list comes from
 	active   bool
@@ -34,6 +36,14 @@ func (l *Policies) Active() bool { return l.active }
 // EditsTo returns the edits that turn the policies into those of a catalog.
 func (l *Policies) EditsTo(c *catalog.Catalog) []catalog.PolicyEdit { return l.list.PolicyEdits(c) }
 
+// Holds reports whether the partition keeps unfinished events. Nodes below peer protocol 10 cannot read its log then.
+func (l *Policies) Holds() bool { return l.holders != nil }
+
+// HolderEditsTo returns the edits that turn the holders into the consumers of a catalog.
+func (l *Policies) HolderEditsTo(c *catalog.Catalog) []command.Holder { return l.holders.editsTo(c) }
+
+func (l *Policies) rules() rules { return rules{l.list, l.holders} }
+
 // IsHeld reports whether retention is held, because the log has no active policies.
 func (p *Replica) IsHeld() bool { return p.policies.held() }
 
@@ -50,6 +60,7 @@ type replicaPolicies struct {
 	trimming sync.Mutex               // held during a pass over the topics; taken before p.mu
 	nextSlot uint32                   // where followRemovals continues; guarded by p.mu
 	pending  []*enforcement           // oldest first; guarded by p.mu
+	trims    map[string]*trimQueue    // by topic; guarded by p.mu
 	unlogged unloggedRemovals         // guarded by p.mu
 	inPass   bool                     // a pass of trim is running; guarded by p.mu
 	settled  uint64                   // the newest start whose earlier removals are complete; guarded by p.mu
@@ -68,7 +79,7 @@ func newReplicaPolicies(p *Replica) *replicaPolicies {
 
 // set adopts the policies of another state. p.mu is held for writing.
 func (r *replicaPolicies) set(l *Policies) {
-	r.pending, r.unlogged, r.settled = nil, newUnloggedRemovals(), 0
+	r.pending, r.trims, r.unlogged, r.settled = nil, map[string]*trimQueue{}, newUnloggedRemovals(), 0
 	r.replace(l)
 }
 
@@ -85,15 +96,15 @@ func (r *replicaPolicies) isSwept() bool { return r.guarded && !r.isLogged() }
 // held reports whether the log has no active policies, and the node's catalog cannot stand in for them.
 func (r *replicaPolicies) held() bool { return r.guarded && !r.logged.Load().active }
 
-// current returns the policies that limits are looked up in. p.mu is held.
-func (r *replicaPolicies) current() *catalog.Catalog {
-	if l := r.logged.Load(); l.active {
-		return l.list
+// current returns the rules that limits are looked up in. p.mu is held.
+func (r *replicaPolicies) current() rules {
+	if l := r.logged.Load(); l.active || l.Holds() {
+		return l.rules()
 	}
 	if r.guarded {
-		return r.confirmed
+		return rules{policies: r.confirmed}
 	}
-	return r.p.catalog()
+	return rules{policies: r.p.catalog()}
 }
 
 // apply applies a change from the log. The outgoing policies are enforced first: expiry runs in the background, so a
@@ -104,19 +115,27 @@ func (r *replicaPolicies) apply(c *command.PolicyChange) {
 		return
 	}
 	next := &Policies{list: old.list.EditPolicies(c.Edits, r.p.catalog()), sequence: c.Sequence, revision: c.Revision, active: !c.Suspended}
+	var affected []protocol.Selector
+	if c.Holds || old.Holds() {
+		next.holders, affected = old.holders.edit(c.Holders)
+	}
+	if len(affected) > 0 {
+		r.finishTrims() // a new holder may have open events that are due already
+	}
 	prefixes := []string{""}
-	if old.active && next.active {
-		prefixes = editedPrefixes(c.Edits)
+	narrow := old.active && next.active && old.Holds() == next.Holds()
+	if narrow {
+		prefixes = editedPrefixes(c.Edits, affected)
 	}
 	if old.active {
-		r.schedule(old.list, prefixes, false)
+		r.schedule(old.rules(), prefixes, false)
 	}
 	aging := r.p.aging.begun
-	if r.replace(next); aging && old.active && next.active {
-		r.p.keepAging(old.list, prefixes)
+	if r.replace(next); aging && narrow {
+		r.p.keepAging(old.rules(), prefixes)
 	}
 	if next.active {
-		r.schedule(next.list, prefixes, true)
+		r.schedule(next.rules(), prefixes, true)
 	}
 }
 
@@ -125,15 +144,14 @@ func (r *replicaPolicies) apply(c *command.PolicyChange) {
 func (r *replicaPolicies) suspend() {
 	l := *r.logged.Load()
 	if l.active {
-		r.schedule(l.list, []string{""}, false)
+		r.schedule(l.rules(), []string{""}, false)
 	}
 	l.active = false
 	r.replace(&l)
 }
 
-// editedPrefixes returns prefixes of all topic names that edits can affect.
-func editedPrefixes(edits []catalog.PolicyEdit) []string {
-	var selectors []protocol.Selector
+// editedPrefixes returns prefixes of all topic names that edits can affect, or that selectors match.
+func editedPrefixes(edits []catalog.PolicyEdit, selectors []protocol.Selector) []string {
 	for _, e := range edits {
 		if s, err := protocol.ParseSelector(e.Policy.Pattern); err == nil {
 			selectors = append(selectors, s)
@@ -147,6 +165,7 @@ func (r *replicaPolicies) enforce(t *topics.Topic) {
 	if t == nil {
 		return
 	}
+	r.runTrims(t.Name, math.MaxInt)
 	if r.catchUp(t); r.logged.Load().active {
 		r.p.enforceLimits(t, r.p.limitsOf(t), r.p.stamper(r.p.now().UnixNano()), false)
 	}
@@ -162,11 +181,20 @@ func (r *replicaPolicies) appendTo(b []byte) []byte {
 	}
 	l := r.logged.Load()
 	c := command.PolicyChange{Sequence: l.sequence, Revision: l.revision, Suspended: !l.active, Edits: new(catalog.Catalog).PolicyEdits(l.list)}
+	if c.Holds = l.Holds(); c.Holds {
+		c.Holders = l.holders.list
+	}
 	return c.Append(b)
 }
 
 // read decodes what appendTo wrote, into a partition that is not shared yet.
-func (r *replicaPolicies) read(from *wire.BinaryReader) {
+func (r *replicaPolicies) read(from *wire.BinaryReader, holds bool) {
 	c := command.ReadPolicyChange(from)
-	r.set(&Policies{list: new(catalog.Catalog).EditPolicies(c.Edits, r.p.catalog()), sequence: c.Sequence, revision: c.Revision, active: !c.Suspended})
+	l := &Policies{sequence: c.Sequence, revision: c.Revision, active: !c.Suspended}
+	if holds {
+		c.ReadHolds(from)
+		l.holders, _ = new(holders).edit(c.Holders)
+	}
+	l.list = new(catalog.Catalog).EditPolicies(c.Edits, r.p.catalog())
+	r.set(l)
 }

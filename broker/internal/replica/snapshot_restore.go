@@ -72,6 +72,7 @@ func (p *Replica) replaceState(next *Replica) {
 	p.removed, p.replaced, p.tail, p.written = next.removed, next.replaced, tail{}, 0
 	p.recentLosses = topics.Losses{Since: next.lostUpTo}
 	p.aging, p.limits = aging{}, nil
+	p.progress.reset()
 	p.policies.set(next.policies.logged.Load())
 	p.policies.unlogged = next.policies.unlogged
 	p.erasure.restored(p)

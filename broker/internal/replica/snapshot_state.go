@@ -24,40 +24,42 @@ const (
 	stateVersion      = 2
 	stateWithPolicies = 3    // version 2, then the policies; written only if the log has had any
 	stateWithFlags    = 4    // version 2, then flags and their parts; written only if a flag other than hasPolicies is set
+	stateWithHolds    = 5    // version 4 with the flag hasHolds
 	stateChunk        = 1024 // topics that are written at once
 )
 
-// Flags of state version 4. The parts that they announce follow in this order.
+// Flags of state versions 4 and 5. The parts that they announce follow in this order.
 const (
 	hasPolicies  = 1 << iota
 	hasExtended  // events with a sender or an end were stored; it has no part
 	hasForgotten // patterns that cover the topics whose tombstones were dropped
 	hasLineage   // the partition was split, or is frozen for a split
 	hasUnlogged  // the position of the last removal that does not follow from the log
+	hasHolds     // the policies' part has the holders; this part has their states from before replays
 	stateFlagsEnd
 )
 
 // stateFlags returns what the state has beyond version 2. p.mu is held.
 func (p *Replica) stateFlags() byte {
 	flags := hasPolicies*wire.Bit(p.policies.isLogged()) | hasExtended*wire.Bit(p.extended) | hasForgotten*wire.Bit(p.tombstones.Dropped.Stored) |
-		hasLineage*wire.Bit(p.lineage.Load().isUsed())
+		hasLineage*wire.Bit(p.lineage.Load().isUsed()) | hasHolds*wire.Bit(p.policies.logged.Load().Holds())
 	if u := p.policies.unlogged; u.stored || u.upTo > 0 && flags > hasPolicies {
 		flags |= hasUnlogged
 	}
 	return flags
 }
 
-// decodeOptional reads what follows the trailer in versions 3 and 4.
+// decodeOptional reads what follows the trailer from version 3 on.
 func (p *Replica) decodeOptional(version byte, r *wire.BinaryReader) error {
 	flags := byte(hasPolicies)
-	if version == stateWithFlags {
+	if version >= stateWithFlags {
 		flags = r.Byte()
 	}
 	if flags >= stateFlagsEnd {
 		return fmt.Errorf("partition %d: snapshot with unknown flags %#x; start it with the version that wrote it", p.id, flags)
 	}
 	if flags&hasPolicies != 0 {
-		p.policies.read(r)
+		p.policies.read(r, flags&hasHolds != 0)
 	}
 	if flags&hasForgotten != 0 {
 		p.tombstones.Dropped.Read(r)
@@ -67,6 +69,9 @@ func (p *Replica) decodeOptional(version byte, r *wire.BinaryReader) error {
 	}
 	if flags&hasUnlogged != 0 {
 		p.policies.unlogged.upTo, p.policies.unlogged.stored = r.Uvarint(), true
+	}
+	if flags&hasHolds != 0 {
+		p.beforeRewind.read(r)
 	}
 	p.extended = flags&hasExtended != 0
 	return nil
@@ -87,7 +92,9 @@ type snapshotSegment struct {
 // encodeHead encodes what comes before the topics. p.mu is held.
 func (p *Replica) encodeHead(topicCount int) []byte {
 	b := []byte{stateVersion}
-	if flags := p.stateFlags(); flags > hasPolicies {
+	if flags := p.stateFlags(); flags&hasHolds != 0 {
+		b[0] = stateWithHolds
+	} else if flags > hasPolicies {
 		b[0] = stateWithFlags
 	} else if flags == hasPolicies {
 		b[0] = stateWithPolicies
@@ -119,6 +126,9 @@ func (p *Replica) encodeRest(segments []*segment.Segment) []byte {
 	b = p.lineage.Load().appendTo(p.tombstones.Dropped.Append(p.policies.appendTo(b)))
 	if flags&hasUnlogged != 0 {
 		b = binary.AppendUvarint(b, p.policies.unlogged.upTo)
+	}
+	if flags&hasHolds != 0 {
+		b = p.beforeRewind.appendTo(b)
 	}
 	return b
 }
@@ -154,8 +164,8 @@ func writeState(w io.Writer, head []byte, list []topics.Topic, rest []byte) erro
 }
 
 func checkStateVersion(v byte) error {
-	if v < stateVersion || v > stateWithFlags {
-		return fmt.Errorf("snapshot of version %d, this pushd reads version %d to %d; start it with the version that wrote it", v, stateVersion, stateWithFlags)
+	if v < stateVersion || v > stateWithHolds {
+		return fmt.Errorf("snapshot of version %d, this pushd reads version %d to %d; start it with the version that wrote it", v, stateVersion, stateWithHolds)
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ type replicatedState struct {
 	dedupe        *dedupe.IDs
 	producers     *dedupe.Producers
 	consumers     consumer.Set
+	beforeRewind  rewinds
 	segments      []*segment.Segment
 
 	lostUpTo  uint64 // position of the newest event, of any topic, that can no longer be read
@@ -37,6 +38,6 @@ type replicatedState struct {
 func newReplicatedState() replicatedState {
 	return replicatedState{
 		topics: topics.NewTable(), tombstones: topics.NewTombstones(), dedupe: dedupe.NewIDs(), producers: dedupe.NewProducers(),
-		consumers: consumer.Set{},
+		consumers: consumer.Set{}, beforeRewind: rewinds{},
 	}
 }

@@ -28,6 +28,8 @@ const (
 	FormatApplications = 2
 	// FormatConsumers is the same for version 8.
 	FormatConsumers = 3
+	// FormatHolds is the same for version 10.
+	FormatHolds = 4
 
 	// PeersFile stores the other nodes' last gossip addresses.
 	PeersFile = "peers.json"
@@ -111,8 +113,8 @@ func (d *Dir) load() error {
 	if err := json.Unmarshal(text, &d.Identity); err != nil || d.NodeID == "" {
 		return fmt.Errorf("%s is damaged (%v); if the other replicas are healthy, move the data directory away and join again as a new node", filepath.Join(d.Path, identityFile), err)
 	}
-	if d.Format < identityFormat || d.Format > FormatConsumers {
-		return fmt.Errorf("%s has format %d, this pushd knows format %d; use the pushd that wrote it", d.Path, d.Format, FormatConsumers)
+	if d.Format < identityFormat || d.Format > FormatHolds {
+		return fmt.Errorf("%s has format %d, this pushd knows format %d; use the pushd that wrote it", d.Path, d.Format, FormatHolds)
 	}
 	if d.Left {
 		return d.MayNotReturn()

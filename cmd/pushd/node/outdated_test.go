@@ -49,39 +49,58 @@ func TestOlderNodesAreRejectedOnceTheyCannotReadTheData(t *testing.T) {
 	}
 }
 
-func TestConsumersAndRedeliveriesEndRollback(t *testing.T) {
-	for name, use := range map[string]func(revoking) error{
-		"consumer": func(s revoking) error {
+func TestDataDirectoriesAreMarkedBeforeDataEndsRollback(t *testing.T) {
+	publish := func(s revoking, topic string) error {
+		return s.node(0).broker.PublishBatch(s.Context(), []protocol.Publish{{Event: protocol.Event{Topic: topic}}})[0].Err
+	}
+	for name, c := range map[string]struct {
+		feature internode.Feature
+		format  int
+		use     func(revoking) error
+	}{
+		"consumer": {internode.Holds, 4, func(s revoking) error {
 			_, _, err := webhook.ConsumersOf(s.node(0).webhooks).Put(s.Context(), "jobs", protocol.ConsumerSpec{Topics: []string{"a"}})
-			return err
-		},
-		"redelivery": func(s revoking) error {
+			return errors.Join(err, publish(s, "a"))
+		}},
+		"when_full": {internode.Holds, 4, func(s revoking) error {
+			return policies{s.node(0)}.Put(s.Context(), protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullReject})
+		}},
+		"redelivery": {internode.Consumers, 3, func(s revoking) error {
 			hooks := webhook.Registry{Dispatcher: s.node(0).webhooks}
 			w, err := hooks.Create(s.Context(), protocol.WebhookSpec{URL: "https://hooks.example", Topics: []string{"a"}, Verify: new(false)})
-			if err != nil {
+			if err = errors.Join(err, publish(s, "$webhook.dead."+w.ID), policies{s.node(0)}.Put(s.Context(), protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullDrop})); err != nil {
 				return err
 			}
-			s.node(0).broker.PublishBatch(s.Context(), []protocol.Publish{{Event: protocol.Event{Topic: "$webhook.dead." + w.ID}}})
 			time.Sleep(10 * time.Second)
 			s.wantFloor(1, 1)
 			_, err = hooks.Redeliver(s.Context(), w.ID, "")
 			return err
-		},
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSim(t, func(t *testing.T, world *sim) {
 				s := newRevoking(world, [2]uint8{})
-				time.Sleep(10 * time.Second)
-				if err := use(s); err != nil {
+				if err := c.use(s); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(10 * time.Second)
+				s.wantFloor(c.feature.Since(), c.format)
 				s.Crash(1)
 				s.Start(1)
-				s.wantFloor(internode.Consumers.Since(), 3)
+				s.wantFloor(c.feature.Since(), c.format)
 			})
 		})
 	}
+}
+
+func TestWhenFullWaitsForTheUpgrade(t *testing.T) {
+	inSim(t, func(t *testing.T, world *sim) {
+		s := newRevoking(world, [2]uint8{1, internode.Consumers.Since()})
+		err := policies{s.node(0)}.Put(s.Context(), protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullReject})
+		if protocol.CodeOf(err) != protocol.UpgradePending {
+			t.Errorf("got %v, want upgrade_pending", err)
+		}
+		s.wantFloor(1, 1)
+	})
 }
 
 func (s revoking) wantFloor(version uint8, format int) {

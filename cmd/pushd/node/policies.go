@@ -6,6 +6,7 @@ import (
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/internode"
 )
 
 // policies reads the cluster's policies and changes them through the catalog's
@@ -34,6 +35,14 @@ func (p policies) Get(ctx context.Context, pattern string) (protocol.Policy, err
 }
 
 func (p policies) Put(ctx context.Context, policy protocol.Policy) error {
+	switch {
+	case policy.WhenFull != protocol.WhenFullReject:
+		policy.WhenFull = "" // the default, in the format that every release reads
+	case !internode.Level(p.n.control.Spoken).Has(internode.Holds):
+		return protocol.UpgradePending.Errorf("when_full reject needs every node to be upgraded; retry when the upgrade is complete")
+	default:
+		p.n.control.RaiseFloor(ctx, internode.Holds)
+	}
 	return p.change(ctx, catalog.PutPolicy{Policy: policy})
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/cmd/pushd/internal/peercall"
+	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/protocol/internode"
 )
@@ -119,15 +120,32 @@ func (w *webhooks) NewestCatalog(ctx context.Context) *catalog.Catalog {
 	return w.n.control.NewestCatalog(ctx)
 }
 
-// Change waits until this node's catalog has the change, too.
+// Change waits until this node's catalog has the change, too, and until all partitions hold a consumer's new topics.
 func (w *webhooks) Change(ctx context.Context, c catalog.Command) error {
 	if _, err := w.n.control.Now(); err != nil { // the command may contain a date
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	limited, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	_, err := w.n.catalog.Change(ctx, c)
-	return err
+	holds := w.changesHolds(c)
+	index, err := w.n.catalog.Change(limited, c)
+	if err != nil || !holds {
+		return err
+	}
+	if err := broker.RetentionOf(w.n.broker).Propagate(ctx, index); err != nil {
+		return protocol.OutcomeUnknown.Errorf("the consumer is stored, but some partitions may not keep its events yet; repeat the request (%v)", err)
+	}
+	return nil
+}
+
+// changesHolds reports whether a command creates a consumer or changes its topics, in a cluster that keeps unfinished events.
+func (w *webhooks) changesHolds(c catalog.Command) bool {
+	put, ok := c.(catalog.PutWebhook)
+	if !ok || put.Webhook.Pull == nil || !internode.Level(w.n.control.Spoken).Has(internode.Holds) {
+		return false
+	}
+	before := w.Catalog().Webhook(put.Webhook.ID)
+	return before == nil || !slices.Equal(before.Spec.Topics, put.Webhook.Spec.Topics)
 }
 
 func (w *webhooks) Leading() map[uint16]uint64 { return w.n.control.Leading() }

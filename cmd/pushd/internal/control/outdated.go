@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
@@ -38,6 +39,9 @@ func outdatedProblems(nodes []cluster.Node) (problems []string) {
 	return problems
 }
 
+// floorTimeout is how long a write waits for other nodes to mark their data directories.
+const floorTimeout = 500 * time.Millisecond
+
 // floors are the protocol versions whose data older releases cannot read, newest first, with the identity format that
 // keeps those releases from opening the directory.
 var floors = []struct {
@@ -45,6 +49,9 @@ var floors = []struct {
 	format  int
 	used    func(*Controller) bool
 }{
+	{internode.Holds, datadir.FormatHolds, func(n *Controller) bool {
+		return catalog.HasWhenFull(n.catalog.Current()) || broker.RetentionOf(n.broker).Holds()
+	}},
 	{internode.Consumers, datadir.FormatConsumers, func(n *Controller) bool {
 		consumers, _ := n.catalog.Current().SplitWebhooks()
 		return len(consumers) > 0 || n.host.HasRedelivered()
@@ -74,6 +81,31 @@ type downgradeGuard struct {
 // GuardDowngrade marks the data directory now if it holds data that older releases cannot read.
 func (n *Controller) GuardDowngrade() { (&downgradeGuard{n: n}).check() }
 
+// RaiseFloor marks the data directories of this node and of the reachable ones, before data of a feature is stored. A
+// crash right afterwards then cannot let an older release open it. Other nodes follow when they hear from these.
+func (n *Controller) RaiseFloor(ctx context.Context, feature internode.Feature) {
+	if version := feature.Since(); ProtocolFloor(n.dir) < version {
+		n.peers.AskAll(ctx, floorTimeout, methodFloor, []byte{version})
+		n.markFloor(version)
+	}
+}
+
+// serveFloor handles a request of RaiseFloor.
+func (n *Controller) serveFloor(_ context.Context, _ string, req []byte) ([]byte, error) {
+	if len(req) == 1 {
+		n.markFloor(req[0])
+	}
+	return nil, nil
+}
+
+func (n *Controller) markFloor(version uint8) {
+	for _, f := range floors {
+		if f.feature.Since() == version && n.dir.Current().Format < f.format {
+			(&downgradeGuard{n: n}).raise(version, f.format)
+		}
+	}
+}
+
 func (g *downgradeGuard) check() {
 	n := g.n
 	for _, f := range floors {
@@ -95,7 +127,7 @@ func (g *downgradeGuard) raise(version uint8, format int) {
 		g.warned = true
 		return
 	}
-	if err := n.dir.Update(func(id *datadir.Identity) { id.Format = format }); err != nil {
+	if err := n.dir.Update(func(id *datadir.Identity) { id.Format = max(id.Format, format) }); err != nil {
 		n.log.Warn("cannot mark the data directory as upgraded; the next start tries again", "err", err)
 	}
 }

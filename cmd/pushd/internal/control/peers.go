@@ -23,6 +23,7 @@ const (
 	methodCatalogEnd = internode.CatalogEnd
 	methodRepair     = internode.Repair
 	methodSeed       = internode.Seed
+	methodFloor      = internode.Floor
 )
 
 // Handlers returns the requests of other nodes that the controller serves, by method.
@@ -33,6 +34,7 @@ func (n *Controller) Handlers() map[uint8]peer.Handler {
 			return nil, n.release(ctx, from, req)
 		},
 		methodClock:   n.time.serve,
+		methodFloor:   n.serveFloor,
 		methodSeed:    n.seeder.serve,
 		methodRepair:  n.repairer.serve,
 		methodRemoved: func(context.Context, string, []byte) ([]byte, error) { return nil, n.removed() },

@@ -1,0 +1,150 @@
+package replica
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// progress is a consumer's state, decoded to find the oldest unfinished event of a topic.
+type progress struct {
+	encoded  []byte
+	floor    uint64
+	finished uint64                 // the consumer has finished every event up to this position
+	open     map[string][]openEvent // by topic, oldest first
+}
+
+type openEvent struct {
+	position uint64
+	time     int64
+	stream   bool // the topic's later events are unfinished, too
+}
+
+// decodeProgress leaves out the single events that have left the index. p.mu is held.
+func (p *Replica) decodeProgress(encoded []byte) *progress {
+	s, _ := consumer.ReadState(encoded) // Apply has checked it
+	g := &progress{encoded: encoded, floor: s.Floor, finished: s.Floor, open: map[string][]openEvent{}}
+	for _, o := range s.Open {
+		g.finished = min(g.finished, o.Position-1)
+		if o.Topic != "" {
+			g.open[o.Topic] = append(g.open[o.Topic], openEvent{position: o.Position, stream: true})
+		} else if seg, i, ok := p.findRecord(o.Position); ok {
+			if t := p.topics.Of(seg.Index, i); t != nil {
+				g.open[t.Name] = append(g.open[t.Name], openEvent{position: o.Position, time: seg.Time(i)})
+			}
+		}
+	}
+	return g
+}
+
+// isOf reports whether the progress, which may be nil, was decoded from this very state. A state only grows in place.
+func (g *progress) isOf(encoded []byte) bool {
+	return g != nil && len(g.encoded) == len(encoded) && &g.encoded[0] == &encoded[0]
+}
+
+// firstUnfinished returns the position from which the consumer needs a topic's events. An event that is older than
+// cutoff does not count, whether or not this replica has removed it yet.
+func (g *progress) firstUnfinished(t *topics.Topic, cutoff int64) uint64 {
+	for _, o := range g.open[t.Name] {
+		if o.stream || t.Retains(o.position) && o.time >= cutoff {
+			return o.position
+		}
+	}
+	return g.floor + 1
+}
+
+// progressCache saves decoding a holder's state for each entry. It is local to a replica.
+type progressCache struct {
+	mu      sync.Mutex // guards the maps; taken after Replica.mu
+	current map[*consumer.Entry]*progress
+	rewound map[*consumer.Entry]*progress
+}
+
+// reset drops what refers to replaced consumers. p.mu is held for writing.
+func (c *progressCache) reset() {
+	c.current, c.rewound = map[*consumer.Entry]*progress{}, map[*consumer.Entry]*progress{}
+}
+
+// firstUnfinished returns the position from which some holder needs a topic's events, or one after its last. Unless exact
+// is set, it may return an earlier position to save decoding. p.mu is held.
+func (p *Replica) firstUnfinished(t *topics.Topic, l *catalog.Limits, exact bool) uint64 {
+	c := &p.progress
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	first, cutoff := t.LastPosition+1, p.time-int64(l.Age)
+	for id := range p.policies.logged.Load().holders.of(t.Name) {
+		e := p.consumers[id]
+		if e == nil {
+			continue // it is being deleted
+		}
+		g := c.current[e]
+		if g != nil && !exact {
+			first = min(first, g.finished+1) // within an epoch, a finished event stays finished
+			continue
+		}
+		if !g.isOf(e.State) {
+			g = p.decodeProgress(e.State)
+			c.current[e] = g
+		}
+		from := g.firstUnfinished(t, cutoff)
+		if before := p.beforeRewind[id]; before != nil {
+			if c.rewound[e] == nil {
+				c.rewound[e] = p.decodeProgress(before)
+			}
+			from = max(from, c.rewound[e].firstUnfinished(t, cutoff))
+		}
+		first = min(first, from)
+	}
+	return first
+}
+
+// applyConsumers applies changes of consumers. A replay rewinds an ordered consumer, but holds nothing back, so the
+// partition remembers how far a holder had come. p.mu is held for writing.
+func (p *Replica) applyConsumers(changes []consumer.Change) error {
+	replaces := false
+	for _, c := range changes {
+		e := p.consumers[c.ID]
+		replaces = replaces || e != nil && (c.Kind == consumer.Put || c.Kind == consumer.Delete)
+		if c.Kind == consumer.Put && e != nil && e.Epoch < c.Epoch && p.policies.logged.Load().holders.has(c.ID) {
+			if before := p.beforeRewind[c.ID]; before == nil || floorOf(before) <= floorOf(e.State) {
+				p.beforeRewind[c.ID] = slices.Clone(e.State)
+			}
+		}
+	}
+	err := p.consumers.Apply(changes, p.time)
+	if replaces {
+		p.progress.reset()
+		maps.DeleteFunc(p.beforeRewind, func(id string, _ []byte) bool { return p.consumers[id] == nil })
+	}
+	return err
+}
+
+func floorOf(encoded []byte) uint64 {
+	s, _ := consumer.ReadState(encoded) // Apply has checked it
+	return s.Floor
+}
+
+// rewinds holds the encoded states of holders from before a replay, by ID.
+type rewinds map[string][]byte
+
+func (w rewinds) appendTo(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(w)))
+	for _, id := range slices.Sorted(maps.Keys(w)) {
+		b = wire.AppendBytes(wire.AppendBytes(b, id), w[id])
+	}
+	return b
+}
+
+func (w rewinds) read(r *wire.BinaryReader) {
+	const anyNumber = 1 << 30 // the state has a checksum
+	for range r.Count(anyNumber, 2) {
+		id := r.Text(anyNumber)
+		w[id] = slices.Clone(r.Bytes(anyNumber))
+	}
+}
