@@ -41,7 +41,8 @@ func (h controlHost) PauseDeliveries(ctx context.Context, partition uint16) (res
 func (h controlHost) HasRedelivered() bool { return webhook.HasRedelivered(h.n.webhooks) }
 
 func (h controlHost) Describe() control.Description {
-	return control.Description{Keys: h.n.fingerprints(), Warnings: h.n.cfg.Warnings(), Sources: h.n.sources.Fingerprint(h.n.catalog.Current().CursorKey)}
+	warnings := append(h.n.cfg.Warnings(), webhook.ConsumersOf(h.n.webhooks).Warnings()...)
+	return control.Description{Keys: h.n.fingerprints(), Warnings: warnings, Sources: h.n.sources.Fingerprint(h.n.catalog.Current().CursorKey)}
 }
 
 // timedBroker gives the edge the cluster's time with the broker.

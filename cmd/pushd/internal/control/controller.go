@@ -30,10 +30,10 @@ type Host interface {
 	Describe() Description
 }
 
-// Description is what a node reports about its settings.
+// Description is what a node reports about its settings and its work.
 type Description struct {
 	Keys     []string // fingerprints of the cluster keys that it accepts, the one that it uses first
-	Warnings []string // about settings that are unsafe or have no effect
+	Warnings []string // about settings that are unsafe or have no effect, and about consumers that are stuck
 	Sources  string   // a fingerprint of the sources of inbound webhooks; "" if it cannot be compared
 }
 
