@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/egress"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -31,8 +32,8 @@ type job struct {
 // the result does not describe the operator's network.
 func (d *Dispatcher) send(ctx context.Context, method string, to *target, o *outgoing) result {
 	transport := d.transport
-	if to.hook.Spec.Owner == "" && d.adminTransport != nil {
-		transport = d.adminTransport
+	if to.hook.Spec.Owner == "" {
+		transport = TransportOf(d)
 	}
 	r := d.exchange(transport, o.request(ctx, method, to, d.now()))
 	if to.hook.Spec.Owner == "" || r.verdict == delivered {
@@ -69,8 +70,8 @@ func readAnswer(body io.ReadCloser) []byte {
 
 // noAnswer returns the result of a request that was not answered.
 func noAnswer(err error) result {
-	r := result{verdict: failed, blamed: true, reason: shorten(err.Error(), 300), blocked: errors.Is(err, errBlocked)}
-	_, r.byProxy = errors.AsType[proxyError](err)
+	r := result{verdict: failed, blamed: true, reason: shorten(err.Error(), 300), blocked: errors.Is(err, egress.ErrBlocked)}
+	_, r.byProxy = errors.AsType[egress.ProxyError](err)
 	if timeout, ok := errors.AsType[net.Error](err); errors.Is(err, context.DeadlineExceeded) || ok && timeout.Timeout() {
 		r.reason = fmt.Sprintf("no response within %v", attemptTimeout)
 	}

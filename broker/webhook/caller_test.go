@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/egress"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -87,8 +88,10 @@ func TestOwnersDoNotSeeTheOperatorsNetwork(t *testing.T) {
 		_, _ = io.WriteString(w, "denied by squid.internal")
 	}))
 	defer proxy.Close()
-	proxied := newProxyTransport(guard{private: true}, proxy.URL, nil)
-	proxied.lookup = fixedAddresses("")
+	proxied := egress.NewProxy(egress.Guard{Private: true}, proxy.URL, nil)
+	proxied.Lookup = func(context.Context, string, string) ([]netip.Addr, error) {
+		return nil, &net.DNSError{IsNotFound: true}
+	}
 	defer proxied.CloseIdleConnections()
 	at, mock := proxy.Listener.Addr(), strings.TrimPrefix(proxy.URL, "http://")
 	v6 := net.TCPAddrFromAddrPort(netip.MustParseAddrPort("[fd00::1]:443"))
@@ -96,8 +99,8 @@ func TestOwnersDoNotSeeTheOperatorsNetwork(t *testing.T) {
 		transport          http.RoundTripper
 		url, hidden, shown string
 	}{
-		{guard{}.transport(nil, nil), proxy.URL, mock, "address not allowed"},
-		{guard{private: true, own: func(netip.AddrPort) bool { return true }}.transport(nil, nil), proxy.URL, "node of this cluster", "address not allowed"},
+		{egress.Guard{}.Transport(nil, nil), proxy.URL, mock, "address not allowed"},
+		{egress.Guard{Private: true, Own: func(netip.AddrPort) bool { return true }}.Transport(nil, nil), proxy.URL, "node of this cluster", "address not allowed"},
 		{proxied, "https://a.example/", mock, "proxy failed"},
 		{proxied, "http://a.example/", "squid.internal", "403 Forbidden"},
 		{failing{&net.DNSError{Name: "a.example", Server: "10.0.0.2:53", Err: "no such host"}}, "https://a.example/", "10.0.0.2", "lookup a.example: no such host"},

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"regexp"
 	"time"
+
+	"github.com/pushd/pushd/broker/internal/egress"
 )
 
 // What an owner learns of failures in the operator's network.
@@ -19,14 +21,14 @@ var socketAddress = regexp.MustCompile(`( on)? (\[[^ \]]*\]?|\d+\.\d+\.\d+\.\d+)
 // conceal removes the operator's network from the result of a failed request, and logs what it has removed.
 func (d *Dispatcher) conceal(to *target, full result) result {
 	r := full
-	switch proxy, _ := d.transport.(*proxyTransport); {
+	switch proxy, _ := d.transport.(*egress.Proxy); {
 	case r.blocked:
 		r.reason = reasonBlocked
 	case r.byProxy:
 		r.reason = reasonProxy
 	case r.status == 0:
 		r.reason = socketAddress.ReplaceAllLiteralString(r.reason, "")
-	case proxy != nil && proxy.forwards(to.url): // the proxy's own pages look like the endpoint's
+	case proxy != nil && proxy.Forwards(to.url): // the proxy's own pages look like the endpoint's
 		r.reason, r.body = fmt.Sprintf("%d %s, from the endpoint or the outbound proxy", r.status, http.StatusText(r.status)), nil
 	}
 	if r.reason == full.reason {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/egress"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/protocol/internode"
 )
@@ -83,7 +84,7 @@ type Dispatcher struct {
 	node      Node
 	log       *slog.Logger
 	now       func() time.Time
-	guard     guard
+	guard     egress.Guard
 	formats   formats
 	confirmer confirmer
 
@@ -91,7 +92,7 @@ type Dispatcher struct {
 	pulls       pulls
 	transport   http.RoundTripper
 
-	allowed        allowList
+	allowed        egress.AllowList
 	adminTransport http.RoundTripper // for webhooks without an owner, so that no owner reuses their connections; nil: transport
 
 	running context.Context
@@ -139,11 +140,11 @@ func New(o Options) *Dispatcher {
 		d.options.Applications = func() bool { return internode.Level(o.Protocol).Has(internode.WebhookOwners) }
 	}
 	d.confirmer = confirmer{d: d, turn: make(chan struct{}, 1)}
-	d.guard = guard{private: o.AllowPrivate, own: o.Own}
+	d.guard = egress.Guard{Private: o.AllowPrivate, Own: o.Own}
 	d.options.Origin = cmp.Or(input.Trim(o.Origin), origin)
 	d.transport = d.newTransport(d.guard)
 	if len(o.AllowHosts) > 0 {
-		d.allowed, _ = parseAllowList(o.AllowHosts) // an invalid entry allows nothing
+		d.allowed, _ = egress.ParseAllowList(o.AllowHosts) // an invalid entry allows nothing
 		d.adminTransport = d.newTransport(d.guardOf(""))
 	}
 	d.running, d.stop = context.WithCancel(context.Background())

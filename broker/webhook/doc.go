@@ -28,7 +28,7 @@
 //	reader share             one webhook in one partition: which events are open, and whose turn it is (no clock)
 //	dispatcher pool          endpoints take turns within the limits
 //	endpoint breaker untried what may be sent to a URL now (no I/O, no clock)
-//	attempt request egress allow proxy trace   one POST, and its span; broker/internal/signing signs it
+//	attempt request outbound trace   one POST, and its span; broker/internal/signing signs it, and egress guards it
 //	answer outcome           what the answer means, and what happens then
 //	notify                   events about endpoints; gaps
 //	expiry expiry_scan deadletter*   dead letters, and the backlog that retention is about to remove

@@ -11,19 +11,15 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pushd/pushd/broker/internal/egress"
 	"github.com/pushd/pushd/broker/internal/signing"
 	"github.com/pushd/pushd/protocol/input"
 )
 
 // CheckOrigin returns an error unless name is a valid [Options.Origin].
 func CheckOrigin(name string) error {
-	if name = input.Trim(name); name == "" {
-		return nil
-	}
-	for label := range strings.SplitSeq(strings.ToLower(strings.TrimSuffix(name, ".")), ".") {
-		if label == "" || len(name) > maxOrigin || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
-			return fmt.Errorf("%q is not a DNS name; write it in ASCII without a scheme or port, as in events.example.com", shorten(name, 64))
-		}
+	if name = input.Trim(name); name != "" && !egress.IsDNSName(name) {
+		return fmt.Errorf("%q is not a DNS name; write it in ASCII without a scheme or port, as in events.example.com", shorten(name, 64))
 	}
 	return nil
 }

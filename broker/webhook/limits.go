@@ -21,16 +21,10 @@ const (
 	maxSaveBytes = 128 << 10 // of one log entry
 	staleFloor   = 10_000    // positions by which a saved floor may lag before it is saved along with others
 
-	connectTimeout = 5 * time.Second
 	attemptTimeout = 15 * time.Second // a whole exchange
 	maxAnswerBytes = 64 << 10         // read of an answer; what is longer costs the connection
 	keptAnswer     = 2 << 10          // shown to the owner
 	loggedAnswer   = 256              // of a refusal, remembered with its attempt
-	maxAnswerHead  = 64 << 10         // of an answer's headers
-	maxProxyAddrs  = 8                // of one endpoint that a proxy is asked to connect to
-	optionalLookup = time.Second      // for a name that the proxy resolves anyway
-	idlePerHost    = maxPerHost
-	idleTimeout    = 90 * time.Second
 
 	firstDelay      = 2 * time.Second
 	delayFactor     = 3
@@ -67,8 +61,6 @@ const (
 	verifyFor      = 24 * time.Hour   // an endpoint is asked to agree
 	maxVerifyDelay = 10 * time.Minute // between two times
 	origin         = "pushd"          // default of WebHook-Request-Origin
-	maxOrigin      = 253              // bytes of a DNS name
-	userAgent      = "pushd-webhook/1"
 
 	maxSecrets        = 3 // that sign at a time
 	secretOverlap     = 24 * time.Hour

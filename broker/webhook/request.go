@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/egress"
 	"github.com/pushd/pushd/broker/internal/signing"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -120,7 +121,7 @@ func (o *outgoing) request(ctx context.Context, method string, to *target, now t
 	for name, value := range to.hook.Spec.Headers {
 		h.Set(name, value)
 	}
-	h["User-Agent"] = []string{userAgent}
+	h["User-Agent"] = []string{egress.UserAgent}
 	h["Idempotency-Key"] = []string{} // it is not sent, but allows net/http to send the request again if the connection was just being closed
 	r := &http.Request{Method: method, URL: to.url, Host: to.url.Host, Header: h, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
 	if method == http.MethodPost {

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/pushd/pushd/broker/internal/egress"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/input"
 )
@@ -141,11 +142,11 @@ func (d *Dispatcher) checkURL(text, owner string) error {
 		return protocol.BadRequest.Errorf("url: must not contain a user name or password; set an Authorization header in headers")
 	case u.Fragment != "":
 		return protocol.BadRequest.Errorf("url: the fragment after # is never sent; remove it")
-	case portOf(u) == 0:
+	case egress.PortOf(u) == 0:
 		return protocol.BadRequest.Errorf("url: the port must be 1 to 65535")
 	}
-	if at, err := netip.ParseAddrPort(hostPort(u)); err == nil {
-		if err := d.guardOf(owner).check(at); err != nil && owner != "" {
+	if at, err := netip.ParseAddrPort(egress.HostPort(u)); err == nil {
+		if err := d.guardOf(owner).Check(at); err != nil && owner != "" {
 			return protocol.BadRequest.Errorf("url: %s", reasonBlocked)
 		} else if err != nil {
 			return protocol.BadRequest.Errorf("url: %v", err)

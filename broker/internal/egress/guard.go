@@ -1,4 +1,4 @@
-package webhook
+package egress
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// errBlocked says that requests may not go to an address.
-var errBlocked = errors.New("address not allowed")
+// ErrBlocked says that requests may not go to an address.
+var ErrBlocked = errors.New("address not allowed")
 
 // refused are the IPv4 ranges in IANA's special-purpose registry that are not the open internet.
 var refused = prefixes("0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12",
@@ -51,65 +51,47 @@ func openInternet(addr netip.Addr) bool {
 	return addr.IsValid() && !within(list, addr)
 }
 
-// guard decides where requests may go.
-type guard struct {
-	allowed allowList
-	private bool                      // requests may go to any address
-	own     func(netip.AddrPort) bool // reports whether an address is a node of the cluster, which is never allowed; nil: none is
+// Guard decides where requests may go. The zero value allows the open internet.
+type Guard struct {
+	Allowed AllowList
+	Private bool                      // requests may go to any address
+	Own     func(netip.AddrPort) bool // reports whether an address is a node of the cluster, which is never allowed; nil: none is
 }
 
-func (g guard) check(at netip.AddrPort) error {
+// Check returns an error that wraps [ErrBlocked] unless requests may go to an address.
+func (g Guard) Check(at netip.AddrPort) error {
 	at = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
-	if g.own != nil && g.own(at) {
-		return fmt.Errorf("%w: %s is a node of this cluster", errBlocked, at)
+	if g.Own != nil && g.Own(at) {
+		return fmt.Errorf("%w: %s is a node of this cluster", ErrBlocked, at)
 	}
 	switch addr := at.Addr(); {
-	case g.private:
+	case g.Private:
 	case within(unlistable, addr):
-		return fmt.Errorf("%w: %s is not a public address, and --webhook-allow-host does not apply to metadata, link-local and reserved ones", errBlocked, at)
-	case !openInternet(addr) && !within(g.allowed.networks, addr):
-		return fmt.Errorf("%w: %s is not a public address (allow it with --webhook-allow-host, or in development with --webhook-allow-private)", errBlocked, at)
+		return fmt.Errorf("%w: %s is not a public address, and --webhook-allow-host does not apply to metadata, link-local and reserved ones", ErrBlocked, at)
+	case !openInternet(addr) && !within(g.Allowed.networks, addr):
+		return fmt.Errorf("%w: %s is not a public address (allow it with --webhook-allow-host, or in development with --webhook-allow-private)", ErrBlocked, at)
 	}
 	return nil
 }
 
-// guardOf returns the guard for the webhooks of an owner. The allow list applies only to those without one.
-func (d *Dispatcher) guardOf(owner string) guard {
-	g := d.guard
-	if owner == "" {
-		g.allowed = d.allowed
-	}
-	return g
-}
-
-func (d *Dispatcher) newTransport(g guard) http.RoundTripper {
-	switch o := &d.options; {
-	case o.Transport != nil:
-		return o.Transport
-	case o.Proxy != "":
-		return newProxyTransport(g, o.Proxy, o.TLS)
-	}
-	return g.transport(nil, d.options.TLS)
-}
-
 // control checks the address that is about to be connected to. It runs after name resolution, so a name can not
 // resolve to another address afterwards.
-func (g guard) control(_ context.Context, _, address string, _ syscall.RawConn) error {
+func (g Guard) control(_ context.Context, _, address string, _ syscall.RawConn) error {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
-		return fmt.Errorf("%w: %q", errBlocked, address)
+		return fmt.Errorf("%w: %q", ErrBlocked, address)
 	}
-	return g.check(at)
+	return g.Check(at)
 }
 
-func (g guard) dialer(resolver *net.Resolver) *net.Dialer {
+func (g Guard) dialer(resolver *net.Resolver) *net.Dialer {
 	return &net.Dialer{Timeout: connectTimeout, KeepAlive: 30 * time.Second, ControlContext: g.control, Resolver: resolver}
 }
 
-// transport returns what makes requests to endpoints. It ignores HTTP_PROXY, since the guard would see only the
+// Transport returns what makes requests to endpoints. It ignores HTTP_PROXY, since the guard would see only the
 // proxy. It follows no redirects, since there is no http.Client. It does not decompress, since a small answer could
 // become endless. A nil resolver is the system's.
-func (g guard) transport(resolver *net.Resolver, secure *tls.Config) *http.Transport {
+func (g Guard) Transport(resolver *net.Resolver, secure *tls.Config) *http.Transport {
 	if secure == nil {
 		secure = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
@@ -119,7 +101,7 @@ func (g guard) transport(resolver *net.Resolver, secure *tls.Config) *http.Trans
 	}
 	return &http.Transport{
 		Proxy: nil, DialContext: dial, TLSHandshakeTimeout: connectTimeout, TLSClientConfig: secure.Clone(),
-		MaxIdleConns: 4 * maxPerNode, MaxIdleConnsPerHost: idlePerHost, IdleConnTimeout: idleTimeout,
+		MaxIdleConns: maxIdle, MaxIdleConnsPerHost: idlePerHost, IdleConnTimeout: idleTimeout,
 		DisableCompression: true, ForceAttemptHTTP2: true, MaxResponseHeaderBytes: maxAnswerHead,
 	}
 }

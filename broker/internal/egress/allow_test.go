@@ -1,12 +1,10 @@
-package webhook
+package egress
 
 import (
 	"net/netip"
 	"net/url"
 	"strings"
 	"testing"
-
-	"github.com/pushd/pushd/protocol"
 )
 
 func TestAnAllowListOpensOnlyWhatItNames(t *testing.T) {
@@ -31,13 +29,13 @@ func TestAnAllowListOpensOnlyWhatItNames(t *testing.T) {
 		{"::/0", "a.example", "64:ff9b::a9fe:a9fe", false},
 		{"::/0", "a.example", "fe80::1%eth0", false},
 	} {
-		list, err := parseAllowList(strings.Split(c.list, ","))
+		list, err := ParseAllowList(strings.Split(c.list, ","))
 		if err != nil {
 			t.Fatal(err)
 		}
-		g := guard{allowed: list, own: func(at netip.AddrPort) bool { return at.Addr().String() == "10.0.0.9" }}
-		direct := g.forHost(c.host).check(netip.AddrPortFrom(netip.MustParseAddr(c.resolved), 443))
-		proxy := &proxyTransport{guard: g, lookup: fixedAddresses(c.resolved)}
+		g := Guard{Allowed: list, Own: func(at netip.AddrPort) bool { return at.Addr().String() == "10.0.0.9" }}
+		direct := g.forHost(c.host).Check(netip.AddrPortFrom(netip.MustParseAddr(c.resolved), 443))
+		proxy := &Proxy{guard: g, Lookup: fixedAddresses(c.resolved)}
 		_, proxied := proxy.destinations(t.Context(), &url.URL{Scheme: "https", Host: c.host})
 		if (direct == nil) != c.want || (proxied == nil) != c.want {
 			t.Errorf("%+v: got %v, and %v behind a proxy", c, direct, proxied)
@@ -47,35 +45,8 @@ func TestAnAllowListOpensOnlyWhatItNames(t *testing.T) {
 
 func TestAnAllowListIsValidated(t *testing.T) {
 	for _, entry := range []string{"", "*", "*.internal", "a.internal:8080", "https://me:hunter2@a.internal", "10.0.0.0/33", "10.0.0", "10.0.0.256", "fe80::1%eth0"} {
-		if err := CheckAllowHosts([]string{"a.internal", entry}); err == nil || strings.Contains(err.Error(), "hunter2") {
+		if _, err := ParseAllowList([]string{"a.internal", entry}); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: got %v, want an error without the password", entry, err)
 		}
-	}
-}
-
-func TestAnOwnerGainsNothingFromTheAllowList(t *testing.T) {
-	server, reached := inner(t)
-	byName := strings.Replace(server.URL, "127.0.0.1", "localhost", 1)
-	c := newCluster(t, 1, Options{NoVerify: true, AllowHTTP: true})
-	defer c.close()
-	d := New(Options{Broker: c.broker, Node: &node{c: c}, NoVerify: true, AllowHTTP: true, AllowHosts: []string{"localhost"}})
-	defer d.Close()
-	if _, err := d.Create(t.Context(), protocol.WebhookSpec{URL: server.URL, Topics: []string{"a"}}); err == nil {
-		t.Errorf("got a webhook for %s, which is not listed", server.URL)
-	}
-	w, err := d.Create(t.Context(), protocol.WebhookSpec{URL: byName, Topics: []string{"a"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, owner := range []string{"", "ann", ""} { // the first leaves an idle connection
-		if _, err := c.Patch(t.Context(), w.ID, protocol.WebhookPatch{Owner: &owner}); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := d.Test(t.Context(), w.ID); err != nil || got.Delivered != (owner == "") {
-			t.Errorf("owner %q: got %+v, %v", owner, got, err)
-		}
-	}
-	if got := reached.Load(); got != 2 {
-		t.Errorf("got %d requests, want 2", got)
 	}
 }

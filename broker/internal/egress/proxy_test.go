@@ -1,4 +1,4 @@
-package webhook
+package egress
 
 import (
 	"context"
@@ -75,13 +75,13 @@ func TestTheGuardAppliesBehindAProxy(t *testing.T) {
 		if !c.anonymous {
 			address = strings.Replace(address, "//", "//me:p%40ss@", 1)
 		}
-		g := guard{private: c.private, own: func(at netip.AddrPort) bool { return at.Port() == 7340 }}
-		transport := newProxyTransport(g, address, secure.Client().Transport.(*http.Transport).TLSClientConfig)
-		transport.lookup = fixedAddresses(c.dns)
-		r := postThrough(t, transport, c.url)
+		g := Guard{Private: c.private, Own: func(at netip.AddrPort) bool { return at.Port() == 7340 }}
+		transport := NewProxy(g, address, secure.Client().Transport.(*http.Transport).TLSClientConfig)
+		transport.Lookup = fixedAddresses(c.dns)
+		err := postThrough(t, transport, c.url)
 		seen <- ""
-		if got := <-seen; got != c.request || (r.verdict == delivered) != (c.failure == "") || !strings.Contains(r.reason, c.failure) {
-			t.Errorf("%+v: the proxy got %q, and the result is %q", c, got, r.reason)
+		if got := <-seen; got != c.request || (err == nil) != (c.failure == "") || err != nil && !strings.Contains(err.Error(), c.failure) {
+			t.Errorf("%+v: the proxy got %q, and the result is %v", c, got, err)
 		}
 	}
 }
@@ -98,18 +98,13 @@ func fixedAddresses(list string) func(context.Context, string, string) ([]netip.
 	}
 }
 
-func TestProxyAndOriginSettingsAreValidated(t *testing.T) {
+func TestAProxyURLIsValidated(t *testing.T) {
 	for text, valid := range map[string]bool{
 		"": true, "proxy:3128": true, " https://me:hunter2@proxy/\n": true, "HTTP://[::1]:8080": true,
 		"socks5://me:hunter2@proxy": false, "http://me:hunter2#@proxy": false, "http://proxy:99999": false, "http://proxy/a.pac": false, "http://": false,
 	} {
 		if err := CheckProxy(text); (err == nil) != valid || err != nil && strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("proxy %q: got %v, want valid = %v and no password", text, err, valid)
-		}
-	}
-	for text, valid := range map[string]bool{"": true, "Events.example.com ": true, "https://a.example": false, "a b": false, "a\r\nb": false, "*": false} {
-		if err := CheckOrigin(text); (err == nil) != valid {
-			t.Errorf("origin %q: got %v, want valid = %v", text, err, valid)
 		}
 	}
 }

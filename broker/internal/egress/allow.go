@@ -1,4 +1,4 @@
-package webhook
+package egress
 
 import (
 	"errors"
@@ -18,42 +18,46 @@ var unlistable = prefixes("169.254.0.0/16", "fe80::/10", "fd00:ec2::/32", "fd20:
 
 var everyAddress = prefixes("0.0.0.0/0", "::/0")
 
-// allowList names the private hosts that webhooks without an owner may reach.
-type allowList struct {
+// AllowList names the private hosts that webhooks without an owner may reach.
+type AllowList struct {
 	names    []string
 	networks []netip.Prefix
 }
 
-// CheckAllowHosts returns an error unless the list is a valid [Options.AllowHosts].
-func CheckAllowHosts(list []string) error {
-	_, err := parseAllowList(list)
-	return err
-}
-
-// parseAllowList leaves out invalid entries.
-func parseAllowList(list []string) (a allowList, invalid error) {
+// ParseAllowList leaves out invalid entries.
+func ParseAllowList(list []string) (a AllowList, invalid error) {
 	for _, entry := range list {
 		text := canonicalHost(input.Trim(entry))
 		if addr, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil && addr.Zone() == "" {
 			a.networks = append(a.networks, netip.PrefixFrom(addr.Unmap(), addr.Unmap().BitLen()))
 		} else if network, err := netip.ParsePrefix(text); err == nil && !network.Addr().Is4In6() {
 			a.networks = append(a.networks, network)
-		} else if strings.Trim(text, "0123456789.") != "" && CheckOrigin(text) == nil {
+		} else if strings.Trim(text, "0123456789.") != "" && IsDNSName(text) {
 			a.names = append(a.names, text)
 		} else {
-			invalid = errors.Join(invalid, fmt.Errorf("%q is not a host name, IP address or CIDR; write it without a scheme, port or wildcard, "+
-				"as in billing.internal or 10.1.2.0/24", shorten(input.Redact(entry), 64)))
+			invalid = errors.Join(invalid, fmt.Errorf("%.64q is not a host name, IP address or CIDR; write it without a scheme, port or wildcard, "+
+				"as in billing.internal or 10.1.2.0/24", input.Redact(entry)))
 		}
 	}
 	return a, invalid
 }
 
+// IsDNSName reports whether a name is an ASCII host name without a scheme or port.
+func IsDNSName(name string) bool {
+	for label := range strings.SplitSeq(canonicalHost(name), ".") {
+		if label == "" || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
+			return false
+		}
+	}
+	return len(name) <= maxNameBytes
+}
+
 func canonicalHost(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
 // forHost returns the guard for the addresses of a host. A listed name may resolve to any that can be listed.
-func (g guard) forHost(name string) guard {
-	if slices.Contains(g.allowed.names, canonicalHost(name)) {
-		g.allowed.networks = everyAddress
+func (g Guard) forHost(name string) Guard {
+	if slices.Contains(g.Allowed.names, canonicalHost(name)) {
+		g.Allowed.networks = everyAddress
 	}
 	return g
 }

@@ -1,4 +1,4 @@
-package webhook
+package egress
 
 import (
 	"bufio"
@@ -19,7 +19,7 @@ import (
 	"github.com/pushd/pushd/protocol/input"
 )
 
-// CheckProxy returns an error unless text is a valid [Options.Proxy]. The error does not contain the password.
+// CheckProxy returns an error unless text is empty or the URL of a proxy. The error does not contain the password.
 func CheckProxy(text string) error {
 	if text == "" {
 		return nil
@@ -38,7 +38,7 @@ func parseProxy(text string) (*url.URL, error) {
 	switch {
 	case err == nil && u.Scheme != "http" && u.Scheme != "https":
 		cause = "the scheme is not http or https"
-	case err != nil || u.Hostname() == "" || portOf(u) == 0:
+	case err != nil || u.Hostname() == "" || PortOf(u) == 0:
 		cause = "the host or port is invalid, or the password is not percent-encoded"
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
 		cause = "it has a path, query or fragment"
@@ -48,22 +48,23 @@ func parseProxy(text string) (*url.URL, error) {
 	return nil, fmt.Errorf("%q is not a proxy URL: %s; write it as http://[USER:PASSWORD@]proxy.example.com:3128", input.Redact(text), cause)
 }
 
-// proxyTransport sends requests through an HTTP proxy. The guard checks the endpoint's address, not the proxy's.
-type proxyTransport struct {
-	guard   guard
+// Proxy sends requests through an HTTP proxy. The guard checks the endpoint's address, not the proxy's.
+type Proxy struct {
+	guard   Guard
 	url     *url.URL
 	invalid error // of the URL; every request fails with it, so that none bypasses the proxy
 	secure  *tls.Config
-	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	Lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 	tunneled  *http.Transport // connects with CONNECT
 	forwarded *http.Transport // sends plain HTTP in absolute form, since most proxies refuse CONNECT to port 80
 }
 
-func newProxyTransport(g guard, proxy string, secure *tls.Config) *proxyTransport {
-	p := &proxyTransport{
-		guard: g, secure: secure, lookup: net.DefaultResolver.LookupNetIP,
-		tunneled: g.transport(nil, secure), forwarded: guard{private: true}.transport(nil, secure),
+// NewProxy returns a transport through the proxy at a URL. A nil TLS configuration uses the system's roots.
+func NewProxy(g Guard, proxy string, secure *tls.Config) *Proxy {
+	p := &Proxy{
+		guard: g, secure: secure, Lookup: net.DefaultResolver.LookupNetIP,
+		tunneled: g.Transport(nil, secure), forwarded: Guard{Private: true}.Transport(nil, secure),
 	}
 	p.url, p.invalid = parseProxy(proxy)
 	p.tunneled.DialContext = p.dial
@@ -72,11 +73,11 @@ func newProxyTransport(g guard, proxy string, secure *tls.Config) *proxyTranspor
 }
 
 // RoundTrip forwards plain HTTP if the proxy cannot be led to a forbidden address by DNS, and tunnels everything else.
-func (p *proxyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	if p.invalid != nil {
-		return nil, proxyError{p.invalid}
+		return nil, ProxyError{p.invalid}
 	}
-	if !p.forwards(r.URL) {
+	if !p.Forwards(r.URL) {
 		return p.tunneled.RoundTrip(r)
 	}
 	if _, err := p.destinations(r.Context(), r.URL); err != nil {
@@ -84,66 +85,68 @@ func (p *proxyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	resp, err := p.forwarded.RoundTrip(r)
 	if err != nil {
-		return nil, proxyError{err}
+		return nil, ProxyError{err}
 	}
 	return resp, nil
 }
 
-func (p *proxyTransport) forwards(u *url.URL) bool {
+// Forwards reports whether the proxy sees the requests to a URL, and can respond to them itself.
+func (p *Proxy) Forwards(u *url.URL) bool {
 	_, err := netip.ParseAddr(u.Hostname())
-	return u.Scheme == "http" && (err == nil || p.guard.private)
+	return u.Scheme == "http" && (err == nil || p.guard.Private)
 }
 
-// proxyError is a failure between the node and its proxy.
-type proxyError struct{ error }
+// ProxyError is a failure between the node and its proxy.
+type ProxyError struct{ error }
 
-func (e proxyError) Unwrap() error { return e.error }
+func (e ProxyError) Unwrap() error { return e.error }
 
-func (p *proxyTransport) CloseIdleConnections() {
+// CloseIdleConnections closes the idle connections to the proxy.
+func (p *Proxy) CloseIdleConnections() {
 	p.tunneled.CloseIdleConnections()
 	p.forwarded.CloseIdleConnections()
 }
 
 // destinations lists what the proxy may be asked to connect to: the checked addresses of the host, because a second
 // lookup by the proxy could return others. If private addresses are allowed, it is the name, which need not resolve here.
-func (p *proxyTransport) destinations(ctx context.Context, u *url.URL) (list []string, err error) {
+func (p *Proxy) destinations(ctx context.Context, u *url.URL) (list []string, err error) {
 	addrs, err := p.resolve(ctx, u.Hostname())
-	if err != nil && !p.guard.private {
+	if err != nil && !p.guard.Private {
 		return nil, fmt.Errorf("resolve the endpoint to check its address (--webhook-allow-private leaves that to the proxy): %w", err)
 	}
 	var blocked error
 	for _, addr := range addrs {
-		at := netip.AddrPortFrom(addr.Unmap(), portOf(u))
-		if err := p.guard.forHost(u.Hostname()).check(at); err != nil {
+		at := netip.AddrPortFrom(addr.Unmap(), PortOf(u))
+		if err := p.guard.forHost(u.Hostname()).Check(at); err != nil {
 			blocked = err
 		} else if len(list) < maxProxyAddrs {
 			list = append(list, at.String())
 		}
 	}
-	if p.guard.private && blocked == nil {
-		return []string{hostPort(u)}, nil
+	if p.guard.Private && blocked == nil {
+		return []string{HostPort(u)}, nil
 	}
-	if p.guard.private || len(list) == 0 {
-		return nil, cmp.Or(blocked, errBlocked)
+	if p.guard.Private || len(list) == 0 {
+		return nil, cmp.Or(blocked, ErrBlocked)
 	}
 	return list, nil
 }
 
-func (p *proxyTransport) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
+func (p *Proxy) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{addr}, nil
 	}
 	timeout := connectTimeout
-	if p.guard.private {
+	if p.guard.Private {
 		timeout = optionalLookup
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return p.lookup(ctx, "ip", host)
+	return p.Lookup(ctx, "ip", host)
 }
 
 // dial returns a tunnel to the first destination that the proxy reaches.
-func (p *proxyTransport) dial(ctx context.Context, _, address string) (net.Conn, error) {
+func (p *Proxy) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	list, err := p.destinations(ctx, &url.URL{Host: address})
 	if err != nil {
 		return nil, err
@@ -154,16 +157,16 @@ func (p *proxyTransport) dial(ctx context.Context, _, address string) (net.Conn,
 			return c, nil
 		}
 	}
-	return nil, proxyError{fmt.Errorf("proxy %s: %w", p.url.Host, err)}
+	return nil, ProxyError{fmt.Errorf("proxy %s: %w", p.url.Host, err)}
 }
 
-func (p *proxyTransport) tunnel(ctx context.Context, to string) (net.Conn, error) {
+func (p *Proxy) tunnel(ctx context.Context, to string) (net.Conn, error) {
 	dialer := &net.Dialer{Timeout: connectTimeout}
 	dial := dialer.DialContext
 	if p.url.Scheme == "https" {
 		dial = (&tls.Dialer{NetDialer: dialer, Config: p.secure}).DialContext
 	}
-	c, err := dial(ctx, "tcp", hostPort(p.url))
+	c, err := dial(ctx, "tcp", HostPort(p.url))
 	if err != nil {
 		return nil, err
 	}
@@ -176,8 +179,8 @@ func (p *proxyTransport) tunnel(ctx context.Context, to string) (net.Conn, error
 
 // connect performs the CONNECT exchange (RFC 9110 §9.3.6). The reader's buffer can be dropped, because the client
 // speaks first in both TLS and HTTP.
-func (p *proxyTransport) connect(c net.Conn, to string) error {
-	req := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: to}, Host: to, Header: http.Header{"User-Agent": {userAgent}}}
+func (p *Proxy) connect(c net.Conn, to string) error {
+	req := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: to}, Host: to, Header: http.Header{"User-Agent": {UserAgent}}}
 	if user := p.url.User; user != nil {
 		password, _ := user.Password()
 		req.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
@@ -192,8 +195,8 @@ func (p *proxyTransport) connect(c net.Conn, to string) error {
 	return err
 }
 
-// portOf returns a URL's port or its scheme's default, 0 if it is invalid.
-func portOf(u *url.URL) uint16 {
+// PortOf returns a URL's port or its scheme's default, 0 if it is invalid.
+func PortOf(u *url.URL) uint16 {
 	port, err := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16)
 	if err != nil {
 		return 0
@@ -201,4 +204,5 @@ func portOf(u *url.URL) uint16 {
 	return uint16(port)
 }
 
-func hostPort(u *url.URL) string { return net.JoinHostPort(u.Hostname(), strconv.Itoa(int(portOf(u)))) }
+// HostPort returns the address that a URL names.
+func HostPort(u *url.URL) string { return net.JoinHostPort(u.Hostname(), strconv.Itoa(int(PortOf(u)))) }

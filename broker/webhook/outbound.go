@@ -1,0 +1,45 @@
+package webhook
+
+import (
+	"net/http"
+
+	"github.com/pushd/pushd/broker/internal/egress"
+)
+
+// CheckAllowHosts returns an error unless the list is a valid [Options.AllowHosts].
+func CheckAllowHosts(list []string) error {
+	_, err := egress.ParseAllowList(list)
+	return err
+}
+
+// CheckProxy returns an error unless text is a valid [Options.Proxy]. The error does not contain the password.
+func CheckProxy(text string) error { return egress.CheckProxy(text) }
+
+// TransportOf returns the transport of webhooks without an owner, for other requests that follow their rules: the address
+// guard, the allow list, the proxy and the TLS settings. It follows no redirects. The caller checks the URL's scheme, sets
+// a deadline and limits the response's body. [Dispatcher.Close] closes its idle connections.
+func TransportOf(d *Dispatcher) http.RoundTripper {
+	if d.adminTransport != nil {
+		return d.adminTransport
+	}
+	return d.transport
+}
+
+// guardOf returns the guard for the webhooks of an owner. The allow list applies only to those without one.
+func (d *Dispatcher) guardOf(owner string) egress.Guard {
+	g := d.guard
+	if owner == "" {
+		g.Allowed = d.allowed
+	}
+	return g
+}
+
+func (d *Dispatcher) newTransport(g egress.Guard) http.RoundTripper {
+	switch o := &d.options; {
+	case o.Transport != nil:
+		return o.Transport
+	case o.Proxy != "":
+		return egress.NewProxy(g, o.Proxy, o.TLS)
+	}
+	return g.Transport(nil, d.options.TLS)
+}
