@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/protocol/internode"
@@ -53,11 +54,7 @@ func (c Consumers) findCurrent(ctx context.Context, name string) (*catalog.Webho
 	if w := current.Consumer(name); w != nil {
 		return w, nil
 	}
-	return nil, cmp.Or(c.supported(), errNoSuchConsumer(name))
-}
-
-func errNoSuchConsumer(name string) error {
-	return protocol.NoSuchConsumer.Errorf("there is no consumer %q; GET /v1/consumers lists them", shorten(name, 64))
+	return nil, cmp.Or(c.supported(), pulls.NoSuchConsumer(name))
 }
 
 func leaseOf(w *catalog.Webhook) time.Duration {
@@ -196,7 +193,7 @@ func errOfConsumer(w *catalog.Webhook, err error) error {
 	case !ok:
 		return err
 	case e.Code == protocol.NoSuchWebhook:
-		return errNoSuchConsumer(w.Pull.Name)
+		return pulls.NoSuchConsumer(w.Pull.Name)
 	default:
 		return e.Code.Errorf("%s", strings.ReplaceAll(e.Detail, "webhook "+w.ID, "consumer "+w.Pull.Name))
 	}

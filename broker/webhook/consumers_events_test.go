@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -91,7 +92,7 @@ func TestARetryEndsTheWaitsThatItSelects(t *testing.T) {
 		w.wantRetried("a", 9, 0)
 		w.wantRetried("a", 2, 1)
 		w.failOver()
-		w.wantSettled("", opDead, 0, w.wantPull("a/2#2")...)
+		w.wantSettled("", pulls.OpDead, 0, w.wantPull("a/2#2")...)
 		if _, err := w.edge.Redeliver(t.Context(), "jobs", ""); err != nil {
 			t.Fatal(err)
 		}
@@ -112,7 +113,7 @@ func TestAPatchKeepsProgressLeasesAndDeadLetters(t *testing.T) {
 		w.publishMany("a", 3)
 		r := w.wantPull("a/1#1", "a/2#1", "a/3#1")
 		w.ack(r[0])
-		w.wantSettled("", opDead, 0, r[1])
+		w.wantSettled("", pulls.OpDead, 0, r[1])
 		var guarded []string
 		refusing := w.edge.Guard(t.Context(), func(topics []string) error {
 			guarded = topics
@@ -142,7 +143,7 @@ func TestErasedDeadLettersAreNeitherListedNorRedelivered(t *testing.T) {
 	testWorkers(t, 1, forAnHour, func(t *testing.T, w *workers) {
 		bury := func(name string) {
 			w.publish("a", "x")
-			w.wantSettled("", opDead, 0, w.wantPull(name)...)
+			w.wantSettled("", pulls.OpDead, 0, w.wantPull(name)...)
 		}
 		redeliver := func() {
 			if _, err := w.edge.Redeliver(t.Context(), "jobs", ""); err != nil {
@@ -195,11 +196,11 @@ func TestFilteringLeavesTheReaderToAWorkerThatAsks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.peek(&leaseCall{ID: hook.ID})
+		w.peek(&pulls.Call{ID: hook.ID})
 		w.publishTyped("a", "viewed", 100)
 		for range 6 {
 			time.Sleep(500 * time.Millisecond)
-			if ready := w.peek(&leaseCall{ID: hook.ID}).Ready[0]; ready <= 0 {
+			if ready := w.peek(&pulls.Call{ID: hook.ID}).Ready[0]; ready <= 0 {
 				t.Fatalf("got %d ready events, want them left for the pull", ready)
 			}
 		}
@@ -219,14 +220,14 @@ func TestABacklogThatNobodyPullsIsReported(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		w.wantReason("no worker is pulling")
 		r := w.wantPull("a/1#1", "a/2#1")
-		w.wantSettled("", opDead, 0, r[0])
+		w.wantSettled("", pulls.OpDead, 0, r[0])
 		time.Sleep(time.Minute)
 		w.wantReason("")
 		got, want := ConsumersOf(w.Dispatcher).Figures(), ConsumerFigures{Backlog: 1, Oldest: unpulledAfter + 61*time.Second, Leases: 1, Dead: 1}
 		if got["jobs"] != want || len(got) != 2 || got["idle"] != (ConsumerFigures{}) {
 			t.Errorf("got %+v, want %+v for jobs and zeros for idle", got, want)
 		}
-		w.wantSettled("", opNack, time.Hour, r[1])
+		w.wantSettled("", pulls.OpNack, time.Hour, r[1])
 		w.wantReason("")
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -69,7 +70,7 @@ func (w *workers) call(ctx context.Context, node string, req []byte) ([]byte, er
 	w.calls.Add(1)
 	to, _ := w.byID.Load(node)
 	answer, err := to.(Consumers).Answer(ctx, req)
-	if strings.Contains(string(req), opTake) && w.loseTake.Swap(false) {
+	if strings.Contains(string(req), pulls.OpTake) && w.loseTake.Swap(false) {
 		return nil, broker.ErrOutcomeUnknown
 	}
 	return answer, err
@@ -150,7 +151,7 @@ func receiptsOf(p wire.Pulled) (list []string) {
 // wantSettled sends a call, and checks that every receipt gets a code; "" is success.
 func (w *workers) wantSettled(want protocol.Code, op string, d time.Duration, receipts ...string) {
 	w.t.Helper()
-	results, err := w.edge.settle(context.Background(), "jobs", receipts, leaseCall{Op: op, Duration: d})
+	results, err := w.edge.settle(context.Background(), "jobs", receipts, pulls.Call{Op: op, Duration: d})
 	if err != nil || len(results) != len(receipts) {
 		w.t.Fatalf("%s: got %d results, %v", op, len(results), err)
 	}
@@ -163,7 +164,7 @@ func (w *workers) wantSettled(want protocol.Code, op string, d time.Duration, re
 
 func (w *workers) ack(receipts ...string) {
 	w.t.Helper()
-	w.wantSettled("", opAck, 0, receipts...)
+	w.wantSettled("", pulls.OpAck, 0, receipts...)
 }
 
 // leaseAll pulls until nothing is left, and calls each with every batch.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -30,7 +31,7 @@ func (c Consumers) Get(ctx context.Context, name string) (protocol.Consumer, err
 func (c Consumers) afterChange(ctx context.Context, name string) (protocol.Consumer, error) {
 	w := c.d.node.Catalog().Consumer(name)
 	if w == nil {
-		return protocol.Consumer{}, errNoSuchConsumer(name)
+		return protocol.Consumer{}, pulls.NoSuchConsumer(name)
 	}
 	v, err := c.inspect(ctx, w)
 	if err != nil {
@@ -212,7 +213,7 @@ func (l *leadership) measure(now time.Time) {
 }
 
 // add adds a consumer's present figures. d.mu is held.
-func (s *ConsumerStats) add(e *endpoint) {
+func (s *ConsumerStats) add(e *endpoint, waiting int) {
 	var risk, limit bool
 	for _, n := range e.readers {
 		s.Leases += n.leases.held
@@ -220,7 +221,7 @@ func (s *ConsumerStats) add(e *endpoint) {
 		s.Lag += int(info.Events)
 		risk, limit = risk || info.Risk != "", limit || limitReached(info) != ""
 	}
-	s.WaitingPulls += e.pull.waiting
+	s.WaitingPulls += waiting
 	if risk {
 		s.NearRetention++
 	}

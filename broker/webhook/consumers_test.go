@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -60,7 +61,7 @@ func TestARecreatedConsumerInheritsNothing(t *testing.T) {
 	testWorkers(t, 2, protocol.ConsumerSpec{}, func(t *testing.T, w *workers) {
 		w.publishMany("a", 2)
 		old := w.wantPull("a/1#1", "a/2#1")
-		w.wantSettled("", opDead, 0, old[0])
+		w.wantSettled("", pulls.OpDead, 0, old[0])
 		if err := w.edge.Delete(t.Context(), "jobs"); err != nil {
 			t.Fatal(err)
 		}
@@ -72,8 +73,8 @@ func TestARecreatedConsumerInheritsNothing(t *testing.T) {
 			t.Errorf("got the dead letters %+v, %v, want none", b.Items, err)
 		}
 		r := w.wantPull("a/1#1", "a/2#1")
-		w.wantSettled(protocol.BadReceipt, opAck, 0, old...)
-		w.wantSettled("", opDead, 0, r[0])
+		w.wantSettled(protocol.BadReceipt, pulls.OpAck, 0, old...)
+		w.wantSettled("", pulls.OpDead, 0, r[0])
 		w.wantDead(1)
 	})
 }
@@ -149,10 +150,10 @@ func TestAConsumersDeadLettersAreRedeliveredInOrder(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		w.publishMany("a", 2)
-		w.wantSettled("", opDead, 0, w.wantPull("a/1#1")...)
-		w.wantSettled("", opDead, 0, w.wantPull("a/2#1")...)
+		w.wantSettled("", pulls.OpDead, 0, w.wantPull("a/1#1")...)
+		w.wantSettled("", pulls.OpDead, 0, w.wantPull("a/2#1")...)
 		redeliver()
-		w.wantSettled("", opNack, time.Hour, w.wantPull("a/1#1")...)
+		w.wantSettled("", pulls.OpNack, time.Hour, w.wantPull("a/1#1")...)
 		redeliver() // restarts the attempts
 		w.failOver()
 		time.Sleep(time.Second)
@@ -162,7 +163,7 @@ func TestAConsumersDeadLettersAreRedeliveredInOrder(t *testing.T) {
 		}
 		w.failOver()
 		w.ack(first...)
-		w.wantSettled("", opDead, 0, w.wantPull("a/2#1")...)
+		w.wantSettled("", pulls.OpDead, 0, w.wantPull("a/2#1")...)
 		w.wantPull()
 		redeliver()
 		w.ack(w.wantPull("a/2#1")...)
@@ -174,8 +175,8 @@ func TestAConsumersDeadLettersAreRedeliveredInOrder(t *testing.T) {
 func TestAConsumerOfItsOwnDeadLettersDoesNotCirculateThem(t *testing.T) {
 	testWorkers(t, 1, protocol.ConsumerSpec{Topics: []string{"a", "$consumer.dead.*"}}, func(t *testing.T, w *workers) {
 		w.publish("a", "1")
-		w.wantSettled("", opDead, 0, w.wantPull("a/1#1")...)
-		w.wantSettled("", opDead, 0, w.wantPull("$consumer.dead.jobs/1#1")...)
+		w.wantSettled("", pulls.OpDead, 0, w.wantPull("a/1#1")...)
+		w.wantSettled("", pulls.OpDead, 0, w.wantPull("$consumer.dead.jobs/1#1")...)
 		w.wantPull()
 	})
 }

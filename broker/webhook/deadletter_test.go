@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -59,7 +60,7 @@ func TestAnEventThatFailsAgainInAReplayCanBeRedelivered(t *testing.T) {
 		testWorkers(t, 1, protocol.ConsumerSpec{Topics: []string{"a"}, Ordering: ordering}, func(t *testing.T, w *workers) {
 			w.publishMany("a", 1)
 			for range 3 {
-				w.wantSettled("", opDead, 0, w.wantPull("a/1#1")...)
+				w.wantSettled("", pulls.OpDead, 0, w.wantPull("a/1#1")...)
 				if _, err := w.edge.Redeliver(t.Context(), "jobs", ""); err != nil {
 					t.Fatal(err)
 				}

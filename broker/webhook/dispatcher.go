@@ -16,6 +16,7 @@ import (
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/internal/egress"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/protocol/internode"
 )
@@ -89,7 +90,7 @@ type Dispatcher struct {
 	confirmer confirmer
 
 	redelivered atomic.Bool // this node has run a reader of dead letters
-	pulls       pulls
+	pulls       *pulls.Router
 	transport   http.RoundTripper
 
 	allowed        egress.AllowList
@@ -147,6 +148,7 @@ func New(o Options) *Dispatcher {
 		d.allowed, _ = egress.ParseAllowList(o.AllowHosts) // an invalid entry allows nothing
 		d.adminTransport = d.newTransport(d.guardOf(""))
 	}
+	d.pulls = pulls.New(pulls.Options{Self: o.Self, Call: o.Call, Catalog: o.Node.Catalog, Leader: o.Broker.Leader, Serve: d.serveLease})
 	d.running, d.stop = context.WithCancel(context.Background())
 	broker.SetRewind(d.broker, d.rewind)
 	d.wg.Go(d.run)
@@ -160,6 +162,7 @@ func (d *Dispatcher) Close() {
 	d.closed = true
 	d.mu.Unlock()
 	d.stop()
+	d.pulls.Close()
 	d.wg.Wait()
 	for _, transport := range []http.RoundTripper{d.transport, d.adminTransport} {
 		if t, ok := transport.(interface{ CloseIdleConnections() }); ok {

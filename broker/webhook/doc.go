@@ -38,7 +38,7 @@
 //	service spec verify handshake test_resend revision nodes   registrations, the handshake, single requests, other nodes
 //	seal attempts metrics    secrets at rest; the last attempts; counters
 //	consumers*               registrations of consumers; their state, events, backups and metrics
-//	pull* receipt            the node that serves a worker: waiting, and routing to the leaders
+//	pull_wake                waking the waiting pulls, which broker/internal/pulls parks and routes to the leaders
 //	lease*                   a partition's leader: granting, settling, retrying, listing and replicating leases
 //
 // # Concurrency

@@ -3,7 +3,6 @@ package webhook
 import (
 	"cmp"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -16,26 +15,20 @@ import (
 const (
 	maxLeases       = 1024 // per reader; leases, retries and read-ahead together are at most consumer.MaxOpenEvents
 	pullReadAhead   = 256
-	maxPullBytes    = 4 << 20  // of a response, unless its first event alone has more
-	maxWaiting      = 1024     // waiting pulls per consumer and node
-	maxAllWaiting   = 64 << 10 // per node
-	maxTakeRounds   = 16       // batches that one call reads in search of the consumer's types
-	maxCatchUps     = 4        // batches of new events that a peek offers itself
-	minPatched      = 64       // changes between two whole states
-	maxWakeTries    = 30       // askTimeout apart, which outlasts any waiting pull
-	pullPatience    = 3 * time.Second
-	settlePatience  = 10 * time.Second
-	takeGrace       = 400 * time.Millisecond // for which a pull that holds leases waits for further partitions
-	wakeTurn        = 20 * time.Millisecond  // for which a woken node has the events to itself
-	leasedElsewhere = time.Second            // delay of an event that another reader of the consumer has leased
-	unpulledAfter   = 30 * time.Second       // without a pull, after which a backlog counts as unattended
-	hungLeases      = 2                      // an attempt looks hung once it has lasted for so many leases,
-	hungAfter       = time.Minute            // and at least this long
-	failingAttempts = 3                      // after which an event is reported as failing
-	maxWarnings     = 5                      // consumers that a node names in the cluster's health
-	maxMeasured     = 1000                   // consumers with metrics of their own
-	measurePeriod   = 2 * time.Second        // between updates of the metrics of backlogs
-	probePeriod     = 3 * time.Second        // between events that are offered early while backoffs fill a reader
+	maxTakeRounds   = 16                    // batches that one call reads in search of the consumer's types
+	maxCatchUps     = 4                     // batches of new events that a peek offers itself
+	minPatched      = 64                    // changes between two whole states
+	maxWakeTries    = 30                    // askTimeout apart, which outlasts any waiting pull
+	wakeTurn        = 20 * time.Millisecond // for which a woken node has the events to itself
+	leasedElsewhere = time.Second           // delay of an event that another reader of the consumer has leased
+	unpulledAfter   = 30 * time.Second      // without a pull, after which a backlog counts as unattended
+	hungLeases      = 2                     // an attempt looks hung once it has lasted for so many leases,
+	hungAfter       = time.Minute           // and at least this long
+	failingAttempts = 3                     // after which an event is reported as failing
+	maxWarnings     = 5                     // consumers that a node names in the cluster's health
+	maxMeasured     = 1000                  // consumers with metrics of their own
+	measurePeriod   = 2 * time.Second       // between updates of the metrics of backlogs
+	probePeriod     = 3 * time.Second       // between events that are offered early while backoffs fill a reader
 )
 
 // leases is the part of a reader that only consumers have. An open event is ready, waiting, leased, or sending while
@@ -62,9 +55,6 @@ func (s *leases) pending() bool { return s != nil && (len(s.gaps)+len(s.told) > 
 
 // hasGapsToTell reports whether a take would report gaps. One take at a time does.
 func (s *leases) hasGapsToTell() bool { return len(s.gaps) > 0 && s.told == nil }
-
-// newToken returns a token for the leases of one call. The lowest bit is for tokenReturned.
-func newToken() int64 { return (1 + rand.Int64N(1<<34-1)) << 1 }
 
 // tokenReturned marks the token of a lease that its worker has given back, so that it cannot be extended.
 const tokenReturned = 1

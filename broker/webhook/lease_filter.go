@@ -1,6 +1,10 @@
 package webhook
 
-import "time"
+import (
+	"time"
+
+	"github.com/pushd/pushd/broker/internal/pulls"
+)
 
 // filterAhead is how many wanted events a reader keeps ready while it looks for unwanted ones behind them.
 const filterAhead = pullReadAhead / 2
@@ -18,7 +22,7 @@ func (l *leadership) startFiltering(n *reader) {
 	}
 	n.leases.filtering = true
 	n.suspended++ // a pull waits instead of finding nothing
-	t := taking{d: l.d, to: e.target, filtering: true, call: &leaseCall{Limit: len(items), Bytes: maxPullBytes, First: true}}
+	t := taking{d: l.d, to: e.target, filtering: true, call: &pulls.Call{Limit: len(items), Bytes: pulls.MaxBytes, First: true}}
 	l.d.spawn(func() {
 		found, err := t.read(n, items)
 		l.d.mu.Lock()

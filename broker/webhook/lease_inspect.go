@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/broker/matching"
 	"github.com/pushd/pushd/protocol"
 )
@@ -42,7 +43,7 @@ func (it *item) stateAt(now int64) string {
 }
 
 // list returns a partition's oldest unfinished events, once it is confirmed that this node leads it.
-func (d *Dispatcher) list(ctx context.Context, c *leaseCall) (r leaseReply, err error) {
+func (d *Dispatcher) list(ctx context.Context, c *pulls.Call) (r pulls.Reply, err error) {
 	d.mu.Lock()
 	readers, partitions, err := d.currentReadersFor(c)
 	var listings []*listing
@@ -69,7 +70,7 @@ func (d *Dispatcher) list(ctx context.Context, c *leaseCall) (r leaseReply, err 
 
 // currentReadersFor is readersFor for a call about a whole partition. It also returns the number of partitions, which
 // includes the children of this one. d.mu is held.
-func (d *Dispatcher) currentReadersFor(c *leaseCall) (readers []*reader, partitions int, err error) {
+func (d *Dispatcher) currentReadersFor(c *pulls.Call) (readers []*reader, partitions int, err error) {
 	routing, current := d.routingOf(c.Partition)
 	if readers, err = d.readersFor(c); err != nil || !current {
 		return nil, 0, broker.ErrNotLeader
@@ -155,7 +156,7 @@ func (l *listing) describe(it *item, e *protocol.Event) protocol.ConsumerEvent {
 }
 
 // retryNow ends the waits of the events that a call selects in one partition, and returns once that is replicated.
-func (d *Dispatcher) retryNow(ctx context.Context, c *leaseCall) (r leaseReply, err error) {
+func (d *Dispatcher) retryNow(ctx context.Context, c *pulls.Call) (r pulls.Reply, err error) {
 	d.mu.Lock()
 	readers, partitions, err := d.currentReadersFor(c)
 	selected := map[*item]*reader{}

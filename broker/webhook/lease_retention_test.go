@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 )
 
 // However the lease ends, the topic continues at once, and the event has one dead letter.
 func TestMaxAgeCopiesALeasedEventButNeverEndsItsLease(t *testing.T) {
-	for _, end := range []string{opAck, opNack, opDead, opRelease, "expiry"} {
+	for _, end := range []string{pulls.OpAck, pulls.OpNack, pulls.OpDead, pulls.OpRelease, "expiry"} {
 		testWorkers(t, 1, protocol.ConsumerSpec{Topics: []string{"a"}, Ordering: orderingOrdered, Lease: "1m"}, func(t *testing.T, w *workers) {
 			w.setPolicy(protocol.Policy{Pattern: "a", MaxAge: "4s"})
 			w.publishMany("a", 2)
@@ -19,7 +20,7 @@ func TestMaxAgeCopiesALeasedEventButNeverEndsItsLease(t *testing.T) {
 			w.wantDead(2)
 			w.publish("a", "3")
 			w.wantPull()
-			w.wantSettled("", opExtend, time.Second, first...)
+			w.wantSettled("", pulls.OpExtend, time.Second, first...)
 			if end == "expiry" {
 				time.Sleep(1200 * time.Millisecond)
 			} else {
@@ -50,7 +51,7 @@ func TestNoLimitEndsALeaseEvenAcrossAFailover(t *testing.T) {
 					if ordering == orderingOrdered {
 						w.wantPull()
 					}
-					w.wantSettled("", opExtend, 0, first...)
+					w.wantSettled("", pulls.OpExtend, 0, first...)
 					w.failOver()
 				}
 				w.ack(first...)
@@ -69,13 +70,13 @@ func TestAHungJobAndAFailingOneAreReported(t *testing.T) {
 		for range 3 {
 			w.wantReason("")
 			time.Sleep(21 * time.Second)
-			w.wantSettled("", opExtend, 0, r...)
+			w.wantSettled("", pulls.OpExtend, 0, r...)
 		}
 		w.wantReason("an event of a has been leased for 1m3s")
 		if got := ConsumersOf(w.Dispatcher).Warnings(); len(got) != 1 || !strings.HasPrefix(got[0], "consumer jobs: an event of a has been leased") {
 			t.Errorf("got the warnings %q, want one about the hung job", got)
 		}
-		w.wantSettled("", opNack, time.Minute, r...)
+		w.wantSettled("", pulls.OpNack, time.Minute, r...)
 		for range 3 {
 			time.Sleep(61 * time.Second)
 			w.nackAll(time.Minute)

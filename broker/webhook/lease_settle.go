@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -21,14 +22,14 @@ const (
 // settling is the part of an ack, nack, release or extend that concerns one partition, on its leader.
 type settling struct {
 	d       *Dispatcher
-	call    *leaseCall
+	call    *pulls.Call
 	readers []*reader           // the consumer's in the partition, its own first
 	doomed  map[*reader][]*item // to be dead-lettered
 }
 
 // settle applies a call to its receipts, and returns once that is replicated. Even a receipt that changes nothing waits
 // for an entry: what finished its event may not be replicated yet, and this node may have been deposed.
-func (d *Dispatcher) settle(ctx context.Context, c *leaseCall) (r leaseReply, err error) {
+func (d *Dispatcher) settle(ctx context.Context, c *pulls.Call) (r pulls.Reply, err error) {
 	d.mu.Lock()
 	routing, current := d.routingOf(c.Partition)
 	readers, err := d.readersFor(c)
@@ -43,13 +44,13 @@ func (d *Dispatcher) settle(ctx context.Context, c *leaseCall) (r leaseReply, er
 			r.Codes[i] = s.apply(given)
 		}
 	}
-	if c.Op == opUndo {
+	if c.Op == pulls.OpUndo {
 		d.undo(readers, c.Token, c.Gaps)
 	}
 	for n, items := range s.doomed {
 		d.mu.Unlock()
 		reason := reasonAttempts
-		if c.Op == opDead {
+		if c.Op == pulls.OpDead {
 			reason = reasonNacked
 		}
 		err = cmp.Or(d.bury(n, items, reason), err)
@@ -73,10 +74,10 @@ func (d *Dispatcher) routingOf(partition uint16) (routing catalog.Routing, curre
 }
 
 // apply settles one receipt. It returns "" for success, and [protocol.NoLeader] if the caller should retry.
-func (s *settling) apply(r receipt) protocol.Code {
+func (s *settling) apply(r pulls.Receipt) protocol.Code {
 	op, n := s.call.Op, s.readers[0].lead.readers[s.call.ID+r.Reader]
 	if n == nil || !n.owes(broker.Place{Position: r.Position, Topic: r.Topic}) { // a replay's reader ends after its last event
-		if op == opAck || op != opExtend && s.call.Again {
+		if op == pulls.OpAck || op != pulls.OpExtend && s.call.Again {
 			return ""
 		}
 		return protocol.LeaseLost
@@ -84,7 +85,7 @@ func (s *settling) apply(r receipt) protocol.Code {
 	it := n.open[r.Position]
 	switch {
 	case it == nil || it.first&^tokenReturned != r.Token:
-		if (op == opNack || op == opRelease) && s.call.Again {
+		if (op == pulls.OpNack || op == pulls.OpRelease) && s.call.Again {
 			return "" // the first call has freed the event
 		}
 		return protocol.LeaseLost
@@ -92,7 +93,7 @@ func (s *settling) apply(r receipt) protocol.Code {
 		return protocol.NoLeader
 	case !it.leased && isLeased(s.readers, it.position):
 		return protocol.LeaseLost
-	case op == opAck:
+	case op == pulls.OpAck:
 		if !it.leased {
 			n.unqueue(it)
 		}
@@ -103,9 +104,9 @@ func (s *settling) apply(r receipt) protocol.Code {
 		s.d.finishItem(n, it, &broker.Record{Position: r.Position, Event: protocol.Event{Offset: r.Offset}})
 	case it.first&tokenReturned == 0:
 		s.applyToLease(n, it)
-	case op == opExtend:
+	case op == pulls.OpExtend:
 		return protocol.LeaseLost
-	case op == opDead, op == opNack && n.spent(it):
+	case op == pulls.OpDead, op == pulls.OpNack && n.spent(it):
 		n.unqueue(it)
 		it.lastError = cmp.Or(s.call.Error, errorNacked)
 		s.doom(n, it)
@@ -117,16 +118,16 @@ func (s *settling) apply(r receipt) protocol.Code {
 func (s *settling) applyToLease(n *reader, it *item) {
 	c, now := s.call, s.d.now()
 	switch n.revive(it); c.Op {
-	case opExtend:
+	case pulls.OpExtend:
 		n.hold(it, now.Add(cmp.Or(c.Duration, leaseOf(n.endpoint.hook))).UnixMilli())
-	case opRelease:
+	case pulls.OpRelease:
 		n.giveBack(it)
 	default:
 		n.unhold(it)
 		it.first |= tokenReturned
 		it.lastError = cmp.Or(c.Error, errorNacked)
 		s.d.counters.Consumers.Failures++
-		if c.Op == opDead {
+		if c.Op == pulls.OpDead {
 			n.countFailure(it, now.UnixMilli())
 			s.doom(n, it)
 		} else if !n.fail(it, c.Duration, now.UnixMilli()) {

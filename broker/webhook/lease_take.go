@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -16,7 +17,7 @@ import (
 // taking is the part of a pull that leases events in one partition, on its leader.
 type taking struct {
 	d       *Dispatcher
-	call    *leaseCall
+	call    *pulls.Call
 	to      *target
 	readers []*reader // the consumer's in the partition
 	lease   time.Duration
@@ -30,7 +31,7 @@ type taking struct {
 
 // grant is a lease that is being replicated.
 type grant struct {
-	receipt  receipt
+	receipt  pulls.Receipt
 	envelope []byte
 	attempt  int
 }
@@ -39,7 +40,7 @@ type grant struct {
 const receiptOverhead = 192
 
 // take leases events, and returns them once the leases are replicated.
-func (d *Dispatcher) take(ctx context.Context, c *leaseCall) (r leaseReply, err error) {
+func (d *Dispatcher) take(ctx context.Context, c *pulls.Call) (r pulls.Reply, err error) {
 	d.mu.Lock()
 	readers, err := d.readersFor(c)
 	if err != nil {
@@ -67,7 +68,7 @@ func (d *Dispatcher) take(ctx context.Context, c *leaseCall) (r leaseReply, err 
 		}
 	}
 	d.mu.Unlock()
-	r.events, r.Count, r.Full = t.encode(), len(t.granted), t.full
+	r.Events, r.Count, r.Full = t.encode(), len(t.granted), t.full
 	if err = l.await(ctx, commits...); err == nil && time.Since(began) >= t.lease {
 		err = protocol.Overloaded.Errorf("replicating the leases took longer than they last; retry with a longer lease")
 	}
@@ -194,7 +195,7 @@ func (t *taking) handOver(n *reader, it *item, c fetched, now time.Time) {
 		it.tries++
 		n.hold(it, now.Add(t.lease).UnixMilli())
 		it.noteLeased(now, max(t.lease, leaseOf(t.to.hook)))
-		r := receipt{strings.TrimPrefix(n.id, t.call.ID), it.topic, it.position, c.record.Offset, it.first}
+		r := pulls.Receipt{Reader: strings.TrimPrefix(n.id, t.call.ID), Topic: it.topic, Position: it.position, Offset: c.record.Offset, Token: it.first}
 		t.granted = append(t.granted, grant{r, c.envelope, it.tries})
 	}
 }
@@ -209,9 +210,9 @@ func (t *taking) encode() []byte {
 	if len(t.granted) == 0 {
 		return nil
 	}
-	signer, b := signerOf(t.to.hook), make([]byte, 0, t.bytes)
+	signer, b := pulls.SignerOf(t.to.hook), make([]byte, 0, t.bytes)
 	for _, g := range t.granted {
-		b = signer.append(append(append(append(b, ','), g.envelope...), `,"receipt":"`...), g.receipt)
+		b = signer.Append(append(append(append(b, ','), g.envelope...), `,"receipt":"`...), g.receipt)
 		b = strconv.AppendInt(append(b, `","attempt":`...), int64(g.attempt), 10)
 		b = strconv.AppendInt(append(b, `,"lease_ms":`...), t.lease.Milliseconds(), 10)
 		b = strconv.AppendInt(append(b, `,"max_attempts":`...), int64(t.to.hook.Spec.MaxAttempts), 10)

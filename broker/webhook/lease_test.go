@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
-	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -17,7 +17,7 @@ func TestALeaseHidesItsEventUntilItExpires(t *testing.T) {
 		w.publish("a", "1")
 		first := w.wantPull("a/1#1")
 		time.Sleep(4 * time.Second)
-		w.wantSettled("", opExtend, 0, first...)
+		w.wantSettled("", pulls.OpExtend, 0, first...)
 		time.Sleep(4900 * time.Millisecond)
 		w.wantPull()
 		if v := w.status(); v.Leased != 1 || v.Lag.Events != 1 {
@@ -25,13 +25,13 @@ func TestALeaseHidesItsEventUntilItExpires(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		second := w.wantPull("a/1#2")
-		for _, op := range []string{opAck, opNack, opDead, opRelease, opExtend} {
+		for _, op := range []string{pulls.OpAck, pulls.OpNack, pulls.OpDead, pulls.OpRelease, pulls.OpExtend} {
 			w.wantSettled(protocol.LeaseLost, op, 0, first...)
 		}
 		time.Sleep(6 * time.Second)
 		w.ack(second...) // late, but nobody else has the event
 		w.ack(first[0], second[0])
-		w.wantSettled(protocol.LeaseLost, opExtend, 0, second...)
+		w.wantSettled(protocol.LeaseLost, pulls.OpExtend, 0, second...)
 		w.wantPull()
 		if v := w.status(); v.Leased != 0 || v.Lag.Events != 0 {
 			t.Errorf("got %d leased and a lag of %d, want none", v.Leased, v.Lag.Events)
@@ -47,10 +47,10 @@ func TestLeasesDelaysAndAcksSurviveAFailover(t *testing.T) {
 			}
 			r := w.wantPull("a/1#1", "b/1#1", "c/1#1", "d/1#1")
 			w.ack(r[0])
-			w.wantSettled("", opNack, 30*time.Second, r[1])
+			w.wantSettled("", pulls.OpNack, 30*time.Second, r[1])
 			w.failOver()
 			w.wantPull()
-			w.wantSettled(protocol.LeaseLost, opExtend, 0, r[1])
+			w.wantSettled(protocol.LeaseLost, pulls.OpExtend, 0, r[1])
 			w.ack(r[0], r[2])
 			time.Sleep(31 * time.Second)
 			w.ack(w.wantPull("b/1#2")...)
@@ -66,8 +66,8 @@ func TestAnAckSucceedsOnlyOnceItIsReplicated(t *testing.T) {
 		w.publish("a", "1")
 		r := w.wantPull("a/1#1")
 		w.logs[0].refuse.Store(1 << 20)
-		w.wantSettled(protocol.OutcomeUnknown, opAck, 0, r...)
-		w.wantSettled(protocol.OutcomeUnknown, opAck, 0, r...) // the leader has finished it in memory
+		w.wantSettled(protocol.OutcomeUnknown, pulls.OpAck, 0, r...)
+		w.wantSettled(protocol.OutcomeUnknown, pulls.OpAck, 0, r...) // the leader has finished it in memory
 		w.logs[0].refuse.Store(2)
 		w.ack(r...)
 		w.failOver()
@@ -82,11 +82,11 @@ func TestAnOrderedTopicWaitsForItsPreviousEvent(t *testing.T) {
 		w.publishMany("b", 2)
 		time.Sleep(time.Second)
 		r := w.wantPull("a/1#1", "b/1#1")
-		w.wantSettled("", opNack, -1, r[0])
+		w.wantSettled("", pulls.OpNack, -1, r[0])
 		w.ack(r[1])
 		w.wantPull("b/2#1")
 		time.Sleep(3 * time.Second)
-		w.wantSettled("", opDead, 0, w.wantPull("a/1#2")...)
+		w.wantSettled("", pulls.OpDead, 0, w.wantPull("a/1#2")...)
 		w.wantDead(1)
 		w.wantPull("a/2#1")
 	})
@@ -95,10 +95,10 @@ func TestAnOrderedTopicWaitsForItsPreviousEvent(t *testing.T) {
 func TestTheLastAttemptEndsInADeadLetter(t *testing.T) {
 	testWorkers(t, 2, protocol.ConsumerSpec{MaxAttempts: 2, Lease: "2s"}, func(t *testing.T, w *workers) {
 		w.publishMany("a", 2)
-		w.wantSettled("", opRelease, 0, w.wantPull("a/1#1", "a/2#1")...)
+		w.wantSettled("", pulls.OpRelease, 0, w.wantPull("a/1#1", "a/2#1")...)
 		r := w.wantPull("a/1#1", "a/2#1")
-		w.wantSettled("", opNack, 0, r[0], r[0], r[1])
-		w.wantSettled("", opNack, time.Hour, w.wantPull("a/1#2", "a/2#2")[0])
+		w.wantSettled("", pulls.OpNack, 0, r[0], r[0], r[1])
+		w.wantSettled("", pulls.OpNack, time.Hour, w.wantPull("a/1#2", "a/2#2")[0])
 		w.wantDead(1)
 		w.failOver()
 		w.wantPull()
@@ -122,7 +122,7 @@ func TestRetriesDoNotUseUpLeasesAndLimitsAreReported(t *testing.T) {
 			w.wantPull()
 			w.wantReason(reason)
 			for ; len(held) > 0; held = held[1:] {
-				w.wantSettled("", opNack, time.Hour, held[0]...)
+				w.wantSettled("", pulls.OpNack, time.Hour, held[0]...)
 			}
 		}
 		time.Sleep(2 * measurePeriod)
@@ -141,7 +141,7 @@ func TestAnEntryDoesNotGrowWithTheLeases(t *testing.T) {
 		w.leaseAll(func(r []string) { last = r[0] })
 		total, largest := 0, 0
 		for range 500 {
-			w.wantSettled("", opExtend, 0, last)
+			w.wantSettled("", pulls.OpExtend, 0, last)
 			_, size := w.logs[0].saved()
 			total, largest = total+size, max(largest, size)
 		}
@@ -230,27 +230,6 @@ func TestABacklogIsAnnouncedAndDeadLetteredBeforeItsAge(t *testing.T) {
 		w.wantPull()
 		if s := w.Stats().Consumers; s.Leases != 0 || s.Dead != 300 || w.warnings.Load() != 1 {
 			t.Errorf("got %+v and %d warnings, want no lease, 300 dead letters and one warning", s, w.warnings.Load())
-		}
-	})
-}
-
-func FuzzReceipt(f *testing.F) {
-	signer, other := signerOf(&catalog.Webhook{Pull: &catalog.Pull{Key: []byte("a")}}), signerOf(&catalog.Webhook{Pull: &catalog.Pull{Key: []byte("b")}})
-	f.Add("", "orders.eu", uint64(7), uint16(0))
-	f.Add("AAAAAAAAAAAAAAAAAAAAAAAA", strings.Repeat("t", protocol.MaxTopicBytes), ^uint64(0), uint16(401))
-	f.Fuzz(func(t *testing.T, text, topic string, number uint64, at uint16) {
-		if r, ok := signer.parse(text); ok {
-			t.Fatalf("%q was accepted as %+v", text, r)
-		}
-		want := receipt{replaySuffix, topic[:min(len(topic), protocol.MaxTopicBytes)], number, number / 2, int64(number)}
-		signed := signer.append(nil, want)
-		if got, ok := signer.parse(string(signed)); !ok || got != want {
-			t.Fatalf("got %+v, %v, want %+v", got, ok, want)
-		}
-		_, foreign := other.parse(string(signed))
-		signed[int(at)%len(signed)] ^= 1
-		if _, altered := signer.parse(string(signed)); foreign || altered {
-			t.Fatalf("%s: accepted by another consumer: %v; after a change: %v", signed, foreign, altered)
 		}
 	})
 }

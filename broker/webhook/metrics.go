@@ -26,7 +26,7 @@ func (d *Dispatcher) Stats() Stats {
 	s.InFlight = d.slots.total
 	for _, e := range d.endpoints {
 		if e.pull != nil {
-			s.Consumers.add(e)
+			s.Consumers.add(e, d.pulls.Waiting(e.hook.ID))
 			continue
 		}
 		s.Endpoints++

@@ -65,7 +65,7 @@ func (d *Dispatcher) answer(q question) (r reply) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if q.Rewatch {
-		d.rewatch()
+		d.pulls.Rewatch()
 	}
 	e := d.endpoints[q.ID]
 	if e == nil {
@@ -76,7 +76,7 @@ func (d *Dispatcher) answer(q question) (r reply) {
 	}
 	r.LastError, r.Failing, r.Hold, r.Stats = e.lastError, e.failing, e.hold, e.stats
 	if e.pull != nil {
-		r.Leasable, r.Pulled = e.hasLeasable(), e.pull.pulledLately()
+		r.Leasable, r.Pulled = e.hasLeasable(), d.pulledLately(e)
 	}
 	for _, n := range e.readers {
 		r.Failed = max(r.Failed, n.share.failed)

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -73,8 +74,8 @@ func TestPartitionsTakeTurnsAndResponsesAreBounded(t *testing.T) {
 		for left := 8; left > 0; {
 			body, _, err := w.edge.Pull(t.Context(), "jobs", 100, 0, 0)
 			events := strings.Count(string(body), `"receipt"`)
-			if left -= events; err != nil || events == 0 || len(body) > maxPullBytes {
-				t.Fatalf("got %d events in %d bytes, %v, want some in at most %d", events, len(body), err, maxPullBytes)
+			if left -= events; err != nil || events == 0 || len(body) > pulls.MaxBytes {
+				t.Fatalf("got %d events in %d bytes, %v, want some in at most %d", events, len(body), err, pulls.MaxBytes)
 			}
 		}
 	})
@@ -93,17 +94,17 @@ func TestLeasesThatReachNoWorkerCostNoAttempt(t *testing.T) {
 		if len(got.Events) != 1 || got.Events[0].Attempt != 1 {
 			t.Fatalf("got %+v after a lost response, want the first attempt", got)
 		}
-		w.wantSettled("", opRelease, 0, receiptsOf(got)...)
+		w.wantSettled("", pulls.OpRelease, 0, receiptsOf(got)...)
 		w.logs[0].refuse.Store(1)
 		w.wantPull("a/1#1")
-		w.wantSettled(protocol.LeaseLost, opAck, 0, receiptsOf(got)...)
+		w.wantSettled(protocol.LeaseLost, pulls.OpAck, 0, receiptsOf(got)...)
 	})
 }
 
 func TestWaitingPullsAreLimitedAndEndWithTheirConsumer(t *testing.T) {
 	testWorkers(t, 1, protocol.ConsumerSpec{}, func(t *testing.T, w *workers) {
 		codes := make(chan protocol.Code)
-		for range maxWaiting + 1 {
+		for range pulls.MaxWaiting + 1 {
 			go func() {
 				_, _, err := w.edge.Pull(t.Context(), "jobs", 1, time.Minute, 0)
 				codes <- protocol.CodeOf(err)
@@ -117,7 +118,7 @@ func TestWaitingPullsAreLimitedAndEndWithTheirConsumer(t *testing.T) {
 		if err := w.edge.Delete(t.Context(), "jobs"); err != nil {
 			t.Fatal(err)
 		}
-		for range maxWaiting {
+		for range pulls.MaxWaiting {
 			if got := <-codes; got != protocol.NoSuchConsumer || time.Since(began) > time.Second {
 				t.Errorf("got %s %v after the deletion, want no_such_consumer at once", got, time.Since(began))
 			}

@@ -2,27 +2,15 @@ package webhook
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/pulls"
 )
 
-// pulls is what a node keeps for all consumers.
-type pulls struct {
-	leaders sync.Map // the node that last led each partition
-	waiting int      // pulls; guarded by the dispatcher's mutex
-}
-
-// pullQueue connects the waiting pulls of one consumer with its events. A waiting pull costs no call and no polling:
-// it is parked on its node, and leaders wake the nodes in turn. The dispatcher's mutex guards it.
+// pullQueue is what a leader knows of one consumer's pulls. Those that wait are parked on their nodes, which it wakes in
+// turn. The dispatcher's mutex guards it.
 type pullQueue struct {
-	// On the node that serves workers.
-	waiting int
-	parked  []chan []offer // longest waiting first; each has capacity 1
-	next    uint16         // the partition that the next pull takes from first
-
-	// On a leader.
 	watchers []string      // nodes with parked pulls, longest waiting first
 	waking   bool          // wakeWatchers is running
 	taken    chan struct{} // capacity 1: a pull has taken its events
@@ -32,38 +20,8 @@ type pullQueue struct {
 	warned   time.Time // when a loss to retention was last logged
 }
 
-// unpark passes offers to the pull that has waited longest, and reports whether there was one.
-func (q *pullQueue) unpark(offers []offer) bool {
-	if len(q.parked) == 0 {
-		return false
-	}
-	q.parked[0] <- offers
-	q.parked = slices.Delete(q.parked, 0, 1)
-	return true
-}
-
-// wake passes a leader's offers to a parked pull.
-func (d *Dispatcher) wake(c *leaseCall) (r leaseReply) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if e := d.endpoints[c.ID]; e != nil && e.pull != nil {
-		r.Woken = e.pull.unpark(offersOf(c.From, c.Ready))
-		r.More = len(e.pull.parked) > 0
-	}
-	return r
-}
-
-// rewatch has one parked pull of each consumer survey the nodes again: a new leader may not know of it. d.mu is held.
-func (d *Dispatcher) rewatch() {
-	for _, e := range d.endpoints {
-		if e.pull != nil {
-			e.pull.unpark(nil)
-		}
-	}
-}
-
 // peek reports the consumer's events in each partition that this node serves.
-func (d *Dispatcher) peek(c *leaseCall) (r leaseReply) {
+func (d *Dispatcher) peek(c *pulls.Call) (r pulls.Reply) {
 	e := d.lockConsumer(c.ID)
 	defer d.mu.Unlock()
 	if e == nil {
@@ -75,7 +33,7 @@ func (d *Dispatcher) peek(c *leaseCall) (r leaseReply) {
 	for _, n := range e.readers {
 		l := n.lead
 		if r.Ready[l.partition] == 0 && (n.pulling || n.suspended > 0 || n.tail && l.position < d.broker.Position(l.partition)) {
-			r.Ready[l.partition] = stillReading
+			r.Ready[l.partition] = pulls.StillReading
 		}
 	}
 	if c.Watch && !slices.Contains(e.pull.watchers, c.From) {
@@ -118,7 +76,7 @@ func (e *endpoint) leasable() map[uint16]int {
 		if n.lead.open() {
 			ready[n.lead.partition] += n.leasable()
 		} else {
-			ready[n.lead.partition] = drained
+			ready[n.lead.partition] = pulls.Drained
 		}
 	}
 	return ready
@@ -142,7 +100,7 @@ func (d *Dispatcher) wakeWatchers(e *endpoint) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for len(q.watchers) > 0 && e.hasLeasable() && d.running.Err() == nil {
-		node, call := q.watchers[0], &leaseCall{Op: opWake, ID: e.hook.ID, From: d.options.Self, Ready: e.leasable()}
+		node, call := q.watchers[0], &pulls.Call{Op: pulls.OpWake, ID: e.hook.ID, From: d.options.Self, Ready: e.leasable()}
 		q.watchers, q.taken = slices.Delete(q.watchers, 0, 1), make(chan struct{}, 1)
 		over := q.taken
 		d.spawn(func() { d.wakeWatcher(e, node, call, over) })
@@ -157,13 +115,13 @@ func (d *Dispatcher) wakeWatchers(e *endpoint) {
 }
 
 // wakeWatcher wakes a node, and queues it again if it has further pulls. It signals over if none was woken.
-func (d *Dispatcher) wakeWatcher(e *endpoint, node string, call *leaseCall, over chan struct{}) {
-	r, err := d.callLease(d.running, node, call, askTimeout)
+func (d *Dispatcher) wakeWatcher(e *endpoint, node string, call *pulls.Call, over chan struct{}) {
+	r, err := d.pulls.Send(d.running, node, call, askTimeout)
 	if !r.Woken {
 		signal(over)
 	}
 	for try := 1; err != nil && try < maxWakeTries && broker.Pause(d.running, min(pollPeriod<<try, askTimeout)); try++ {
-		r, err = d.callLease(d.running, node, call, askTimeout)
+		r, err = d.pulls.Send(d.running, node, call, askTimeout)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

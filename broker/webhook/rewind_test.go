@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -34,7 +35,7 @@ func TestAReplayKeepsWhatIsConfirmedWhileItRuns(t *testing.T) {
 		}
 		w.replayJobs("latest")
 		w.wantPull()
-		w.wantSettled("", opExtend, 0, leased[1])
+		w.wantSettled("", pulls.OpExtend, 0, leased[1])
 	})
 }
 
@@ -58,7 +59,7 @@ func TestAReplayWhoseNodeDiesKeepsWhatIsConfirmedAfterwards(t *testing.T) {
 			begin() // a retry rewinds nothing
 			w.failOver()
 			w.wantPull()
-			w.wantSettled("", opExtend, 0, leased[1])
+			w.wantSettled("", pulls.OpExtend, 0, leased[1])
 		})
 	}
 }
@@ -120,7 +121,7 @@ func TestAnEntryThatThePartitionIgnoresConfirmsNothing(t *testing.T) {
 		if _, err := w.broker.Consumer(t.Context(), q); err != nil {
 			t.Fatal(err)
 		}
-		w.wantSettled(protocol.OutcomeUnknown, opAck, 0, leased...)
+		w.wantSettled(protocol.OutcomeUnknown, pulls.OpAck, 0, leased...)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -19,7 +20,7 @@ var forAnHour = protocol.ConsumerSpec{Lease: "1h"}
 
 // nackAll fails every event that can be leased, and returns their number.
 func (w *workers) nackAll(delay time.Duration) int {
-	return w.leaseAll(func(r []string) { w.wantSettled("", opNack, delay, r...) })
+	return w.leaseAll(func(r []string) { w.wantSettled("", pulls.OpNack, delay, r...) })
 }
 
 func (w *workers) ackAll() int { return w.leaseAll(func(r []string) { w.ack(r...) }) }
@@ -83,7 +84,7 @@ func TestATopicContinuesOnceThereIsRoomAlthoughItsLastEventWaits(t *testing.T) {
 	testWorkers(t, 1, forAnHour, func(t *testing.T, w *workers) {
 		w.publishMany("a", 1500)
 		for range 12 {
-			w.wantSettled("", opNack, time.Minute, receiptsOf(w.pull(100))...)
+			w.wantSettled("", pulls.OpNack, time.Minute, receiptsOf(w.pull(100))...)
 		}
 		late := w.nackAll(time.Hour)
 		time.Sleep(2 * time.Minute)
@@ -139,7 +140,7 @@ func TestABacklogBecomesAStreamOnlyAfterTheUpgrade(t *testing.T) {
 func TestASuccessfulProbeEndsBackoffsButNoDelay(t *testing.T) {
 	testWorkers(t, 1, protocol.ConsumerSpec{Lease: "2s"}, func(t *testing.T, w *workers) {
 		w.publishMany("a", 1500)
-		w.wantSettled("", opNack, time.Hour, receiptsOf(w.pull(10))...)
+		w.wantSettled("", pulls.OpNack, time.Hour, receiptsOf(w.pull(10))...)
 		for _, pause := range []time.Duration{3 * time.Second, 8 * time.Second, 22 * time.Second, 0} {
 			w.nackAll(-1)
 			time.Sleep(pause)
@@ -151,7 +152,7 @@ func TestASuccessfulProbeEndsBackoffsButNoDelay(t *testing.T) {
 				t.Fatalf("got %d events, want one probe: %+v", len(got.Events), got.Events[:min(len(got.Events), 1)])
 			}
 			if probe%2 == 0 { // the others expire
-				w.wantSettled("", opNack, -1, receiptsOf(got)...)
+				w.wantSettled("", pulls.OpNack, -1, receiptsOf(got)...)
 			}
 		}
 		for _, o := range w.broker.Partition(0).Consumers()[0].State.Open {
@@ -203,7 +204,7 @@ func TestSharingLosesAndRepeatsNoEvent(t *testing.T) {
 					w.publishMany(fmt.Sprint("t", r.IntN(1+r.IntN(8))), n)
 					published += n
 				case roll < 15:
-					w.wantSettled("", opNack, time.Minute, receiptsOf(w.pull(1+r.IntN(100)))...)
+					w.wantSettled("", pulls.OpNack, time.Minute, receiptsOf(w.pull(1+r.IntN(100)))...)
 				case roll < 19:
 					ack(w.pull(1 + r.IntN(100)))
 				default:

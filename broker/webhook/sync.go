@@ -147,8 +147,7 @@ func (d *Dispatcher) forget(id string) {
 	for _, n := range slices.Clone(e.readers) {
 		d.endReader(n)
 	}
-	for e.pull != nil && e.pull.unpark(nil) { // they find that the consumer is gone
-	}
+	d.pulls.Forget(id)
 	d.logged -= len(e.log.ring)
 	e.stopping = true
 	delete(d.endpoints, e.hook.ID)

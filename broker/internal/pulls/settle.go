@@ -1,4 +1,4 @@
-package webhook
+package pulls
 
 import (
 	"context"
@@ -11,52 +11,22 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// Ack finishes events. Like the other ways to settle, it returns one result per receipt once the change is replicated.
-func (c Consumers) Ack(ctx context.Context, name string, receipts []string) ([]error, error) {
-	return c.settle(ctx, name, receipts, leaseCall{Op: opAck})
-}
-
-// Nack counts a failed attempt. The events are dead-lettered, or retried after a delay; a negative one means the backoff.
-func (c Consumers) Nack(ctx context.Context, name string, receipts []string, delay time.Duration, dead bool) ([]error, error) {
-	return c.NackWith(ctx, name, receipts, delay, dead, "")
-}
-
-// NackWith is [Consumers.Nack] with the worker's error, which a dead letter cites.
-func (c Consumers) NackWith(ctx context.Context, name string, receipts []string, delay time.Duration, dead bool, failure string) ([]error, error) {
-	call := leaseCall{Op: opNack, Duration: delay, Error: oneLine(failure, protocol.MaxNackErrorBytes)}
-	if dead {
-		call.Op = opDead
-	}
-	return c.settle(ctx, name, receipts, call)
-}
-
-// Release frees events without counting an attempt.
-func (c Consumers) Release(ctx context.Context, name string, receipts []string) ([]error, error) {
-	return c.settle(ctx, name, receipts, leaseCall{Op: opRelease})
-}
-
-// Extend has leases end after a duration from now; 0 means the consumer's.
-func (c Consumers) Extend(ctx context.Context, name string, receipts []string, lease time.Duration) ([]error, error) {
-	return c.settle(ctx, name, receipts, leaseCall{Op: opExtend, Duration: lease})
-}
-
 // settlement is an ack, nack, release or extend on the node that serves the worker.
 type settlement struct {
-	d        *Dispatcher
+	r        *Router
 	hook     *catalog.Webhook
-	call     leaseCall // without partition and receipts
-	receipts []receipt
+	call     Call // without partition and receipts
+	receipts []Receipt
 	results  []error
 }
 
-func (c Consumers) settle(ctx context.Context, name string, texts []string, call leaseCall) ([]error, error) {
-	w, err := c.find(ctx, name)
-	if err != nil {
-		return nil, err
-	}
+// Settle sends an ack, nack, release or extend to the leaders of the receipts' topics. It returns one result per receipt,
+// once the change is replicated.
+func (r *Router) Settle(ctx context.Context, w *catalog.Webhook, texts []string, call Call) ([]error, error) {
+	name := w.Pull.Name
 	call.ID = w.ID
-	s := settlement{c.d, w, call, make([]receipt, len(texts)), make([]error, len(texts))}
-	signer := signerOf(w)
+	s := settlement{r, w, call, make([]Receipt, len(texts)), make([]error, len(texts))}
+	signer := SignerOf(w)
 	var valid []int
 	for i, text := range texts {
 		var ok bool
@@ -68,9 +38,9 @@ func (c Consumers) settle(ctx context.Context, name string, texts []string, call
 	}
 	ctx, cancel := context.WithTimeout(ctx, settlePatience)
 	defer cancel()
-	s.route(ctx, valid, false, findPeriod)
-	if c.d.node.Catalog().Webhook(w.ID) == nil {
-		return nil, errNoSuchConsumer(name)
+	s.route(ctx, valid, false, firstPause)
+	if r.o.Catalog().Webhook(w.ID) == nil {
+		return nil, NoSuchConsumer(name)
 	}
 	return s.results, nil
 }
@@ -78,7 +48,7 @@ func (c Consumers) settle(ctx context.Context, name string, texts []string, call
 // route sends receipts to the partitions of their topics. Each partition is retried by itself, by the routing table of
 // that time.
 func (s *settlement) route(ctx context.Context, indexes []int, again bool, pause time.Duration) {
-	current, parts := s.d.node.Catalog(), map[uint16][]int{}
+	current, parts := s.r.o.Catalog(), map[uint16][]int{}
 	if current.Webhook(s.hook.ID) == nil {
 		return
 	}
@@ -91,7 +61,7 @@ func (s *settlement) route(ctx context.Context, indexes []int, again bool, pause
 	for p, part := range parts {
 		sending.Go(func() {
 			if left, unknown := s.send(ctx, p, part, again); len(left) > 0 && broker.Pause(ctx, pause) {
-				s.route(ctx, left, unknown, min(2*pause, 2*pollPeriod))
+				s.route(ctx, left, unknown, min(2*pause, maxSettlePause))
 			}
 		})
 	}
@@ -104,7 +74,7 @@ func (s *settlement) send(ctx context.Context, partition uint16, indexes []int, 
 	for _, i := range indexes {
 		call.Receipts = append(call.Receipts, s.receipts[i])
 	}
-	r, err := s.d.callLeader(ctx, s.hook, &call)
+	r, err := s.r.callLeader(ctx, s.hook, &call)
 	unknown = again || err != nil && !errors.Is(err, broker.ErrNotLeader) && !errors.Is(err, broker.ErrUnreachable)
 	failure := protocol.NoLeader
 	if unknown {

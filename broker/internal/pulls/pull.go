@@ -1,4 +1,4 @@
-package webhook
+package pulls
 
 import (
 	"cmp"
@@ -17,9 +17,9 @@ import (
 
 // pull is a worker's request for events, on the node that serves it. It waits first and leases afterwards.
 type pull struct {
-	d      *Dispatcher
+	r      *Router
 	hook   *catalog.Webhook
-	queue  *pullQueue
+	queue  *queue
 	limit  int
 	lease  time.Duration
 	worker string
@@ -31,30 +31,29 @@ type pull struct {
 	full   bool
 	events []byte // envelopes, each after a comma
 	gaps   []protocol.Gap
-	undos  []*leaseCall // one for each take that succeeded
-	err    error        // of the latest take that failed
+	undos  []*Call // one for each take that succeeded
+	err    error   // of the latest take that failed
 }
 
-// Pull leases up to limit events, and waits up to wait for the first. A lease of 0 is the consumer's. It returns the
-// JSON of a [wire.Pulled]. If that cannot be delivered, release frees the events without counting an attempt. After an
-// error, no event is leased.
-func (c Consumers) Pull(ctx context.Context, name string, limit int, wait, lease time.Duration) (body []byte, release func(), err error) {
-	return c.PullAs(ctx, name, "", limit, wait, lease)
+// Request is what a worker asks of a pull.
+type Request struct {
+	Worker string // its label
+	Limit  int
+	Wait   time.Duration // for the first event
+	Lease  time.Duration // 0: the consumer's
 }
 
-// PullAs is [Consumers.Pull] for a worker with a label. Leaders keep it in memory only.
-func (c Consumers) PullAs(ctx context.Context, name, worker string, limit int, wait, lease time.Duration) (body []byte, release func(), err error) {
-	p := &pull{d: c.d, limit: min(max(limit, 1), protocol.MaxPullEvents), lease: lease, worker: oneLine(worker, protocol.MaxWorkerBytes)}
-	if p.hook, err = c.find(ctx, name); err != nil {
-		return nil, nil, err
-	}
-	leave, err := p.admit(wait > 0)
+// Pull leases events of a consumer with some selectors, and returns the JSON of a wire.Pulled. If that cannot be delivered,
+// release frees the events without counting an attempt. After an error, no event is leased.
+func (r *Router) Pull(ctx context.Context, w *catalog.Webhook, selectors []protocol.Selector, q Request) (body []byte, release func(), err error) {
+	p := &pull{r: r, hook: w, limit: min(max(q.Limit, 1), protocol.MaxPullEvents), lease: q.Lease, worker: q.Worker, unseen: partitionsOf(r.o.Catalog(), selectors)}
+	leave, err := p.admit(q.Wait > 0)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer leave()
-	release = func() { c.d.undoLater(p.hook, p.undos...) }
-	if err := cmp.Or(p.run(ctx, wait), ctx.Err()); err != nil {
+	release = func() { r.undoLater(p.hook, p.undos...) }
+	if err := cmp.Or(p.run(ctx, q.Wait), ctx.Err()); err != nil {
 		release()
 		return nil, nil, err
 	}
@@ -67,46 +66,28 @@ func (c Consumers) PullAs(ctx context.Context, name, worker string, limit int, w
 	return append(body, '}'), release, nil
 }
 
-// admit finds the consumer's queue, and counts a pull that may wait until leave is called.
-func (p *pull) admit(waits bool) (leave func(), err error) {
-	d, e := p.d, p.d.lockConsumer(p.hook.ID)
-	defer d.mu.Unlock()
-	if e == nil {
-		return nil, errNoSuchConsumer(p.hook.Pull.Name)
-	}
-	p.queue, p.unseen = e.pull, map[uint16]bool{}
-	for _, s := range e.selectors {
-		for id := range uint16(len(d.catalog.Partitions)) {
-			if s.Pattern() || d.catalog.PartitionOf(s.String()) == id {
-				p.unseen[id] = true
+// partitionsOf returns the partitions that may have the topics of some selectors.
+func partitionsOf(c *catalog.Catalog, selectors []protocol.Selector) map[uint16]bool {
+	set := map[uint16]bool{}
+	for _, s := range selectors {
+		for id := range uint16(len(c.Partitions)) {
+			if s.Pattern() || c.PartitionOf(s.String()) == id {
+				set[id] = true
 			}
 		}
 	}
-	if !waits {
-		return func() {}, nil
-	}
-	if e.pull.waiting >= maxWaiting || d.pulls.waiting >= maxAllWaiting {
-		return nil, protocol.TooManyRequests.Errorf("a node holds at most %d waiting pulls per consumer and %d in all; use fewer pulls with a higher limit, or another node", maxWaiting, maxAllWaiting)
-	}
-	e.pull.waiting++
-	d.pulls.waiting++
-	return func() {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		e.pull.waiting--
-		d.pulls.waiting--
-	}, nil
+	return set
 }
 
 // run takes events, or returns nil without any once the wait is over and every partition has been found empty.
 func (p *pull) run(ctx context.Context, wait time.Duration) error {
 	began := time.Now()
-	for pause := time.Millisecond; ctx.Err() == nil; pause = min(2*pause, idlePeriod) {
-		if p.d.running.Err() != nil {
+	for pause := time.Millisecond; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+		if p.r.running.Err() != nil {
 			return protocol.ShuttingDown.Errorf("this node is shutting down; use another node")
 		}
-		if p.d.node.Catalog().Webhook(p.hook.ID) == nil {
-			return errNoSuchConsumer(p.hook.Pull.Name)
+		if p.r.o.Catalog().Webhook(p.hook.ID) == nil {
+			return NoSuchConsumer(p.hook.Pull.Name)
 		}
 		offers, led := p.await(ctx, wait-time.Since(began), pause)
 		if p.err = nil; len(offers) > 0 && ctx.Err() == nil {
@@ -137,8 +118,8 @@ func (p *pull) await(ctx context.Context, wait, pause time.Duration) (offers []o
 		defer p.park(woken)()
 	}
 	leaderless := maps.Clone(p.unseen)
-	offers = p.d.survey(ctx, p.hook, wait > 0, func(o offer) bool {
-		if o.events != drained {
+	offers = p.r.survey(ctx, p.hook, wait > 0, func(o offer) bool {
+		if o.events != Drained {
 			delete(leaderless, o.partition)
 		}
 		if o.events == 0 {
@@ -155,33 +136,21 @@ func (p *pull) await(ctx context.Context, wait, pause time.Duration) (offers []o
 		case offers = <-woken:
 		case <-time.After(wait):
 		case <-ctx.Done():
-		case <-p.d.running.Done():
+		case <-p.r.running.Done():
 		}
 	}
 	return slices.DeleteFunc(offers, empty), len(leaderless) == 0
 }
 
-// park queues the pull for the calls of leaders until leave is called.
-func (p *pull) park(woken chan []offer) (leave func()) {
-	p.d.mu.Lock()
-	defer p.d.mu.Unlock()
-	p.queue.parked = append(p.queue.parked, woken)
-	return func() {
-		p.d.mu.Lock()
-		defer p.d.mu.Unlock()
-		p.queue.parked = slices.DeleteFunc(p.queue.parked, func(other chan []offer) bool { return other == woken })
-	}
-}
-
 // take leases the offered events, from as few partitions as fill the limit. Partitions take turns in coming first.
 func (p *pull) take(offers []offer) {
-	p.d.mu.Lock()
+	p.r.mu.Lock()
 	slices.SortFunc(offers, func(a, b offer) int { return cmp.Compare(a.partition-p.queue.next, b.partition-p.queue.next) })
 	p.queue.next = offers[0].partition + 1
-	p.d.mu.Unlock()
-	ctx, cancel := context.WithCancel(p.d.running) // not the worker's: the outcome has to be known
+	p.r.mu.Unlock()
+	ctx, cancel := context.WithCancel(p.r.running) // not the worker's: the outcome has to be known
 	defer cancel()
-	grace := time.AfterFunc(saveTimeout, cancel)
+	grace := time.AfterFunc(takeTimeout, cancel)
 	defer grace.Stop()
 	holding := sync.OnceFunc(func() { grace.Reset(takeGrace) })
 	for len(offers) > 0 && p.count < p.limit && !p.full && ctx.Err() == nil {
@@ -191,11 +160,11 @@ func (p *pull) take(offers []offer) {
 			spare -= offers[n].events
 		}
 		offers[0].events += spare
-		bytes, first := (maxPullBytes-len(p.events))/n, p.count == 0
+		bytes, first := (MaxBytes-len(p.events))/n, p.count == 0
 		var taking sync.WaitGroup
 		for i, o := range offers[:n] {
-			call := &leaseCall{
-				Op: opTake, ID: p.hook.ID, Partition: o.partition, Duration: p.lease, Worker: p.worker,
+			call := &Call{
+				Op: OpTake, ID: p.hook.ID, Partition: o.partition, Duration: p.lease, Worker: p.worker,
 				Token: newToken(), Limit: o.events, Bytes: bytes, First: first && i == 0,
 			}
 			taking.Go(func() {
@@ -210,15 +179,15 @@ func (p *pull) take(offers []offer) {
 }
 
 // takeFrom sends one take, and reports whether it has leased events.
-func (p *pull) takeFrom(ctx context.Context, node string, call *leaseCall) bool {
-	r, err := p.d.callLease(ctx, node, call, saveTimeout)
-	undo := &leaseCall{Op: opUndo, ID: call.ID, Partition: call.Partition, Token: call.Token}
+func (p *pull) takeFrom(ctx context.Context, node string, call *Call) bool {
+	r, err := p.r.Send(ctx, node, call, takeTimeout)
+	undo := &Call{Op: OpUndo, ID: call.ID, Partition: call.Partition, Token: call.Token}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil {
 		p.err = err
 		if !errors.Is(err, broker.ErrUnreachable) {
-			p.d.undoLater(p.hook, undo) // the leases may be in the log
+			p.r.undoLater(p.hook, undo) // the leases may be in the log
 		}
 		return false
 	}
@@ -226,20 +195,18 @@ func (p *pull) takeFrom(ctx context.Context, node string, call *leaseCall) bool 
 		p.undos = append(p.undos, undo)
 	}
 	p.count, p.full = p.count+r.Count, p.full || r.Full
-	p.events, p.gaps = append(p.events, r.events...), append(p.gaps, r.Gaps...)
+	p.events, p.gaps = append(p.events, r.Events...), append(p.gaps, r.Gaps...)
 	return r.Count > 0
 }
 
 // undoLater sends undo calls in the background. If one fails for long, its leases expire.
-func (d *Dispatcher) undoLater(w *catalog.Webhook, calls ...*leaseCall) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (r *Router) undoLater(w *catalog.Webhook, calls ...*Call) {
 	for _, call := range calls {
-		d.spawn(func() {
-			ctx, cancel := context.WithTimeout(d.running, settlePatience)
+		r.spawn(func() {
+			ctx, cancel := context.WithTimeout(r.running, settlePatience)
 			defer cancel()
-			for pause := findPeriod; ; pause = min(2*pause, idlePeriod) {
-				if _, err := d.callLeader(ctx, w, call); err == nil || !broker.Pause(ctx, pause) {
+			for pause := firstPause; ; pause = min(2*pause, maxPause) {
+				if _, err := r.callLeader(ctx, w, call); err == nil || !broker.Pause(ctx, pause) {
 					return
 				}
 			}

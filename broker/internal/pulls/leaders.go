@@ -1,0 +1,132 @@
+package pulls
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/protocol"
+)
+
+// offer says how many events a partition's leader has for a consumer.
+type offer struct {
+	node      string
+	partition uint16
+	events    int // or StillReading or Drained
+}
+
+func offersOf(node string, ready map[uint16]int) (list []offer) {
+	for p, events := range ready {
+		list = append(list, offer{node, p, events})
+	}
+	return list
+}
+
+// survey asks the nodes that may lead a partition what they have for a consumer. It does not wait long for the rest once
+// some offer is enough. If watch is set, they will wake this node when they have events.
+func (r *Router) survey(ctx context.Context, w *catalog.Webhook, watch bool, enough func(offer) bool) (list []offer) {
+	call, partitions := &Call{Op: OpPeek, ID: w.ID, From: r.o.Self, Watch: watch}, r.o.Catalog().Partitions
+	nodes := slices.Concat(partitions...)
+	for p := range partitions {
+		if leader, known := r.o.Leader(uint16(p)); known { // a replica that is moving away leads until the end
+			nodes = append(nodes, leader)
+		}
+	}
+	slices.Sort(nodes)
+	nodes = slices.Compact(nodes)
+	replies := make(chan []offer, len(nodes))
+	for _, node := range nodes {
+		r.spawn(func() {
+			reply, _ := r.Send(r.running, node, call, callTimeout) // a node that fails offers nothing
+			replies <- offersOf(node, reply.Ready)
+		})
+	}
+	var grace <-chan time.Time
+	led := map[uint16]bool{}
+	for waits := len(nodes); waits > 0 && len(led) < len(partitions); waits-- {
+		select {
+		case offers := <-replies:
+			list = append(list, offers...)
+			for _, o := range offers {
+				led[o.partition] = true
+				r.leaders.Store(o.partition, o.node)
+				if enough(o) && grace == nil {
+					grace = time.After(surveyGrace)
+				}
+			}
+		case <-grace:
+			return list
+		case <-ctx.Done():
+			return list
+		case <-r.running.Done():
+			return list
+		}
+	}
+	return list
+}
+
+// callLeader sends a call to the leader of its partition, once.
+func (r *Router) callLeader(ctx context.Context, w *catalog.Webhook, c *Call) (Reply, error) {
+	node, known := r.leaders.Load(c.Partition)
+	if !known {
+		r.survey(ctx, w, false, func(o offer) bool { return o.partition == c.Partition })
+		if node, known = r.leaders.Load(c.Partition); !known {
+			return Reply{}, broker.ErrNotLeader
+		}
+	}
+	reply, err := r.Send(ctx, node.(string), c, callTimeout)
+	if err != nil {
+		r.leaders.CompareAndDelete(c.Partition, node)
+	}
+	return reply, err
+}
+
+// CallLeaders sends a call to the leader of each partition until it succeeds, and passes the replies to each, one at a
+// time. failure is the code for a partition that does not respond.
+func (r *Router) CallLeaders(ctx context.Context, w *catalog.Webhook, call Call, failure protocol.Code, each func(Reply)) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, settlePatience)
+	defer cancel()
+	var mu sync.Mutex
+	for asked, partitions := 0, len(r.o.Catalog().Partitions); asked < partitions && err == nil; {
+		var asking errgroup.Group
+		asking.SetLimit(callsAtOnce)
+		for known := partitions; asked < known; asked++ {
+			mine := call
+			mine.ID, mine.Partition = w.ID, uint16(asked)
+			asking.Go(func() error {
+				reply, err := r.insist(ctx, w, &mine, failure)
+				if err == nil {
+					mu.Lock()
+					defer mu.Unlock()
+					partitions = max(partitions, reply.Partitions) // this node may not know of a split
+					each(reply)
+				}
+				return err
+			})
+		}
+		err = asking.Wait()
+	}
+	return err
+}
+
+// insist repeats a call to a partition's leader until ctx ends.
+func (r *Router) insist(ctx context.Context, w *catalog.Webhook, call *Call, failure protocol.Code) (Reply, error) {
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+		reply, err := r.callLeader(ctx, w, call)
+		switch {
+		case err == nil, protocol.CodeOf(err) == protocol.DiskFull:
+			return reply, err
+		case protocol.CodeOf(err) == protocol.BadRequest:
+			return reply, protocol.UpgradePending.Errorf("listing and retrying a consumer's events needs every node to be upgraded; retry when the upgrade is complete")
+		case r.o.Catalog().Webhook(w.ID) == nil:
+			return reply, NoSuchConsumer(w.Pull.Name)
+		case !broker.Pause(ctx, pause):
+			return reply, errUnavailable(err, failure)
+		}
+	}
+}
