@@ -98,15 +98,6 @@ func parseRetryAfter(s string, now time.Time) time.Duration {
 	return 0
 }
 
-// delay returns how long to wait after the n-th failure: 2 s, 6 s, 18 s, … 6 h.
-func delay(n int) time.Duration {
-	d := firstDelay
-	for i := 1; i < n && d < maxDelay; i++ {
-		d *= delayFactor
-	}
-	return min(d, maxDelay)
-}
-
 // jitter returns a random time between 0.8 and 1.2 times d.
 func jitter(d time.Duration) time.Duration { return d*4/5 + rand.N(d*2/5+1) }
 

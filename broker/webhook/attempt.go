@@ -81,7 +81,7 @@ func noAnswer(err error) result {
 // attempt reads the event and sends it.
 func (d *Dispatcher) attempt(j job) (*broker.Record, result) {
 	partition := j.reader.lead.partition
-	record, err := d.broker.RecordAt(partition, j.item.position)
+	record, err := d.broker.RecordAt(partition, j.item.Position)
 	switch {
 	case err != nil:
 		return nil, result{verdict: unread, reason: err.Error(), at: d.now()}

@@ -164,7 +164,7 @@ func (c Consumers) Figures() map[string]ConsumerFigures {
 		f := ConsumerFigures{Dead: e.stats.Dead}
 		var measured []broker.ConsumerInfo
 		for _, n := range e.readers {
-			f.Leases += n.leases.held
+			f.Leases += n.Held
 			measured = append(measured, n.lead.backlogs.byID[n.id])
 		}
 		lag := lagOf(measured, now)
@@ -191,7 +191,7 @@ func (l *leadership) measure(now time.Time) {
 	behind := map[*catalog.Webhook]bool{}
 	clear(b.hung)
 	for _, n := range l.readers {
-		if w := n.endpoint.hook; n.leases != nil && (!n.tail && n.redelivery == nil || len(n.open) > 0) {
+		if w := n.endpoint.hook; n.leases != nil && (!n.Tail && n.redelivery == nil || len(n.Open) > 0) {
 			behind[w], b.hung[w.ID] = true, cmp.Or(b.hung[w.ID], n.stuck(l.d.now().UnixMilli()).Hung)
 		}
 	}
@@ -216,7 +216,7 @@ func (l *leadership) measure(now time.Time) {
 func (s *ConsumerStats) add(e *endpoint, waiting int) {
 	var risk, limit bool
 	for _, n := range e.readers {
-		s.Leases += n.leases.held
+		s.Leases += n.Held
 		info := n.lead.backlogs.byID[n.id]
 		s.Lag += int(info.Events)
 		risk, limit = risk || info.Risk != "", limit || limitReached(info) != ""

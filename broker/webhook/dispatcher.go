@@ -273,14 +273,14 @@ func (d *Dispatcher) start(e *endpoint, now time.Time) (job, bool) {
 			p.add(e.hook.Spec.Owner, 1)
 		}
 	}
-	return job{reader: n, item: it, ctx: n.lead.ctx, endpoint: e, to: e.target, pools: pools, attempt: it.tries, replay: n.until != 0, gaps: len(e.gaps) > 0}, true
+	return job{reader: n, item: it, ctx: n.lead.ctx, endpoint: e, to: e.target, pools: pools, attempt: it.Tries, replay: n.until != 0, gaps: len(e.gaps) > 0}, true
 }
 
 // readAhead fills the readers of an endpoint. d.mu is held.
 func (d *Dispatcher) readAhead(e *endpoint) {
 	for _, n := range e.readers {
 		if e.breaker.rejecting {
-			n.unfold()
+			n.Unfold()
 		}
 		d.readOn(n)
 	}

@@ -25,12 +25,12 @@
 // # Parts, in the order of a delivery
 //
 //	sync leadership match    partitions that this node leads: taking over, offering new events, saving progress
-//	reader share             one webhook in one partition: which events are open, and whose turn it is (no clock)
+//	reader                   one webhook in one partition; broker/internal/progress has its open events, turns and leases
 //	dispatcher pool          endpoints take turns within the limits
 //	endpoint breaker untried what may be sent to a URL now (no I/O, no clock)
 //	attempt request outbound trace   one POST, and its span; broker/internal/signing signs it, and egress guards it
 //	answer outcome           what the answer means, and what happens then
-//	notify                   events about endpoints; gaps
+//	notify gap_events        events about endpoints; gaps
 //	expiry expiry_scan deadletter*   dead letters, and the backlog that retention is about to remove
 //	redeliver*               requests to redeliver; the reader of dead letters
 //	confirm                  proof that the catalog is current
@@ -39,7 +39,7 @@
 //	seal attempts metrics    secrets at rest; the last attempts; counters
 //	consumers*               registrations of consumers; their state, events, backups and metrics
 //	pull_wake                waking the waiting pulls, which broker/internal/pulls parks and routes to the leaders
-//	lease*                   a partition's leader: granting, settling, retrying, listing and replicating leases
+//	lease*                   a partition's leader: granting, settling, listing and replicating leases
 //
 // # Concurrency
 //

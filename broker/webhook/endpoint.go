@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/progress"
 	"github.com/pushd/pushd/broker/internal/signing"
 	"github.com/pushd/pushd/broker/matching"
 	"github.com/pushd/pushd/protocol"
@@ -158,7 +159,7 @@ func (e *endpoint) nextItem(now time.Time) (*reader, *item) {
 	live := e.turn%replayTurns != 0
 	if e.breaker.rejecting || live && e.breaker.selective(now) {
 		if n, it := e.leastSuspect(); it != nil {
-			return n, n.take(slices.Index(n.ready, it))
+			return n, n.take(slices.Index(n.Ready, it))
 		}
 	}
 	for range 2 {
@@ -179,11 +180,11 @@ func (e *endpoint) nextItem(now time.Time) (*reader, *item) {
 // due returns when one of the events is due again, in milliseconds since 1970; 0 if none waits.
 func (e *endpoint) due() (at int64) {
 	for _, n := range e.readers {
-		if d := n.due(); d != 0 && n.sendable() && (at == 0 || d < at) {
+		if d := n.NextRetry(); d != 0 && n.sendable() && (at == 0 || d < at) {
 			at = d
 		}
 	}
-	if e.breaker.open && slices.ContainsFunc(e.readers, func(n *reader) bool { return len(n.open) > 0 && n.sendable() }) {
+	if e.breaker.open && slices.ContainsFunc(e.readers, func(n *reader) bool { return len(n.Open) > 0 && n.sendable() }) {
 		at = e.breaker.probeAt.UnixMilli()
 	}
 	return at
@@ -204,7 +205,7 @@ func (e *target) signing(now time.Time) []signing.Secret {
 func (e *endpoint) noteSuccess(now time.Time, it *item) (recovered bool) {
 	e.limit = min(2*e.limit, maxConcurrency)
 	recovered = e.notified && !e.breaker.open
-	if e.breaker.success(now, it.first != 0) {
+	if e.breaker.success(now, it.First != 0) {
 		e.limit, recovered = 1, e.notified
 	}
 	if recovered {
@@ -232,24 +233,24 @@ func (e *endpoint) noteFailure(r *result, it *item, message uint64) {
 		e.blocked = ms
 	}
 	e.limit = min(2*e.limit, maxConcurrency)
-	overtaken := it.first != 0 && it.first <= e.lastGood.UnixMilli()
-	if e.breaker.failure(message, r, it.suspect || overtaken) {
+	overtaken := it.First != 0 && it.First <= e.lastGood.UnixMilli()
+	if e.breaker.failure(message, r, it.Suspect || overtaken) {
 		e.limit = 1
 	} else {
-		it.suspect = true
+		it.Suspect = true
 	}
 	if r.verdict == throttled {
 		if ms >= e.hold { // a request that was under way when another was throttled does not count again
 			e.throttles++
 		}
-		e.hold = max(e.hold, ended.Add(min(max(r.retryAfter, delay(e.throttles)), maxRetryAfter)).UnixMilli())
+		e.hold = max(e.hold, ended.Add(min(max(r.retryAfter, progress.Backoff(e.throttles)), maxRetryAfter)).UnixMilli())
 	}
 }
 
 // handOverFailure clears the failure state if it moved to another leader with the ended reader.
 // Otherwise this node, which has nothing left to retry, would never learn that the endpoint recovered.
 func (e *endpoint) handOverFailure(ended *reader) {
-	pending := func(n *reader) bool { return len(n.open) > 0 }
+	pending := func(n *reader) bool { return len(n.Open) > 0 }
 	if e.failing == 0 || slices.ContainsFunc(e.readers, pending) || len(e.readers) > 0 && !pending(ended) {
 		return
 	}

@@ -77,7 +77,7 @@ func (x *expirer) plan() (tasks []expiryTask) {
 		if !n.scan.isFor(x.policies, n.endpoint.target) {
 			n.scan = nil
 		}
-		if n.redelivery != nil || n.tail && len(n.open) == 0 && len(n.removed) == 0 {
+		if n.redelivery != nil || n.Tail && len(n.Open) == 0 && len(n.removed) == 0 {
 			continue
 		}
 		if n.scan == nil {
@@ -146,7 +146,7 @@ func (x *expirer) expire(t expiryTask, r ageRange) (left bool, err error) {
 	}
 	x.d.mu.Lock()
 	valid := !n.ended && t.scan.isFor(x.d.catalog, n.endpoint.target)
-	places = slices.DeleteFunc(places, func(at broker.Place) bool { return !n.owes(at) })
+	places = slices.DeleteFunc(places, func(at broker.Place) bool { return !n.Owes(at.Position, at.Topic) })
 	x.d.mu.Unlock()
 	if !valid {
 		return false, nil
@@ -175,10 +175,10 @@ func (x *expirer) expire(t expiryTask, r ageRange) (left bool, err error) {
 // dropRemoved reports as gaps the open events that were removed before the scan reached them. They would otherwise hold
 // the reader back until its endpoint gets requests again. retained is what the scan found. d.mu is held.
 func (x *expirer) dropRemoved(n *reader, retained []broker.Place) {
-	for _, position := range slices.Sorted(maps.Keys(n.open)) {
-		it := n.open[position]
-		if at := (broker.Place{Position: position, Topic: it.topic}); !it.sending && !it.leased && it.topic != "" && n.scan.covers(at) && !slices.Contains(retained, at) {
-			n.unqueue(it)
+	for _, position := range slices.Sorted(maps.Keys(n.Open)) {
+		it := n.Open[position]
+		if at := (broker.Place{Position: position, Topic: it.Topic}); !it.Sending && !it.Leased && it.Topic != "" && n.scan.covers(at) && !slices.Contains(retained, at) {
+			n.Unqueue(it)
 			x.d.complete(job{reader: n, item: it, endpoint: n.endpoint}, nil)
 		}
 	}
@@ -191,15 +191,15 @@ func (x *expirer) finish(n *reader, records []*broker.Record) {
 		if record == nil {
 			continue
 		}
-		it, head := n.open[record.Position], n.streams[record.Topic]
+		it, head := n.Open[record.Position], n.Streams[record.Topic]
 		switch {
-		case it != nil && (it.sending || it.leased):
-			it.dead = record
+		case it != nil && (it.Sending || it.Leased):
+			it.Dead = record
 		case it != nil:
-			n.unqueue(it)
+			n.Unqueue(it)
 			x.d.complete(job{reader: n, item: it, endpoint: n.endpoint}, record)
-		case head != nil && head.dead != nil && head.dead.Epoch == record.Epoch && head.dead.Offset+1 == record.Offset:
-			head.dead = record
+		case head != nil && head.Dead != nil && head.Dead.Epoch == record.Epoch && head.Dead.Offset+1 == record.Offset:
+			head.Dead = record
 		}
 	}
 	x.d.enqueue(n.endpoint)
@@ -213,13 +213,13 @@ func (x *expirer) noteRemovals() {
 	x.d.reportRemovedLetters(x.lead, removed)
 	for _, at := range removed {
 		for _, n := range x.lead.matcher.readersOf(at.Topic) {
-			it := n.open[at.Position]
+			it := n.Open[at.Position]
 			if it != nil {
-				it.topic = at.Topic // a previous leader does not replicate it
+				it.Topic = at.Topic // a previous leader does not replicate it
 			}
-			if it != nil && (it.sending || it.leased) {
-				it.removed = true // the response decides
-			} else if n.owes(at) && !n.scan.covers(at) {
+			if it != nil && (it.Sending || it.Leased) {
+				it.Removed = true // the response decides
+			} else if n.Owes(at.Position, at.Topic) && !n.scan.covers(at) {
 				x.queue(n, at)
 			}
 		}

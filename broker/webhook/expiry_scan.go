@@ -84,30 +84,9 @@ func (n *reader) dueRanges(olderThan func(time.Duration) uint64) (list []ageRang
 		if upTo <= reached {
 			continue
 		}
-		if after := max(reached, n.finishedUpTo()); after < upTo {
+		if after := max(reached, n.FinishedUpTo()); after < upTo {
 			list = append(list, ageRange{age, after, upTo})
 		}
 	}
 	return list
-}
-
-// finishedUpTo returns the position up to which the reader has finished every event.
-func (n *reader) finishedUpTo() uint64 {
-	upTo := n.readUpTo()
-	for position := range n.open {
-		upTo = min(upTo, position-1)
-	}
-	return upTo
-}
-
-// owes reports whether the reader has not finished an event of its topics.
-func (n *reader) owes(at broker.Place) bool {
-	head := n.streams[at.Topic]
-	return at.Position > n.readUpTo() || n.open[at.Position] != nil || head != nil && head.position < at.Position
-}
-
-// unqueue takes an event that is not in flight out of the reader's queues.
-func (n *reader) unqueue(it *item) {
-	is := func(other *item) bool { return other == it }
-	n.ready, n.waiting = slices.DeleteFunc(n.ready, is), slices.DeleteFunc(n.waiting, is)
 }

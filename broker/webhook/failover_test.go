@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
-	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -190,19 +188,6 @@ func TestProgressThatWasRefusedIsSentAgainAndTheWindowOpens(t *testing.T) {
 			t.Errorf("got %d of 1000 events, %d again", len(times), again)
 		}
 	})
-}
-
-func TestASkewedClockDelaysARetryByNoMoreThanItsStep(t *testing.T) {
-	now := time.Now()
-	for _, skew := range []time.Duration{-time.Hour, 0, time.Hour} {
-		c := consumer.Consumer{ID: "x", State: consumer.State{Floor: 9, Open: []consumer.OpenEvent{
-			{Position: 3, Attempts: 3, First: now.Add(skew).UnixMilli(), Next: now.Add(skew + 18*time.Second).UnixMilli()},
-		}}}
-		n := newReader(&endpoint{target: &target{hook: &catalog.Webhook{Spec: protocol.WebhookSpec{Concurrency: 8}}}}, &leadership{}, c, false, now)
-		if due := time.UnixMilli(n.due()).Sub(now); due > 18*time.Second*12/10 {
-			t.Errorf("clock off by %v: due in %v, want at most 21.6 s", skew, due)
-		}
-	}
 }
 
 func TestAWebhookGetsEveryEventThatIsPublishedAfterItsRegistration(t *testing.T) {

@@ -144,8 +144,8 @@ func (l *leadership) offerBatch() bool {
 // skipTo leaves the log up to a position to readOn, which reports gaps before a reader's progress passes them. d.mu is held.
 func (l *leadership) skipTo(position uint64) {
 	for _, n := range l.readers {
-		if n.tail && n.scanned < position {
-			n.scanned, n.tail = n.readUpTo(), false
+		if n.Tail && n.Scanned < position {
+			n.Scanned, n.Tail = n.ReadUpTo(), false
 			l.d.readOn(n)
 		}
 	}
@@ -158,9 +158,9 @@ func (l *leadership) noteLost(n *reader, topic string, from, reached uint64, fel
 	before, has := fell[n]
 	switch {
 	case has:
-		reached = n.scanned
-	case n.tail && !n.ended:
-		before = n.scanned
+		reached = n.Scanned
+	case n.Tail && !n.ended:
+		before = n.Scanned
 	default:
 		return
 	}
@@ -171,12 +171,12 @@ func (l *leadership) noteLost(n *reader, topic string, from, reached uint64, fel
 
 // offer offers one event to a reader. A reader without room falls behind, and fell notes where it was before.
 func (l *leadership) offer(n *reader, at broker.Place, fell map[*reader]uint64) {
-	if n.ended || !n.tail || at.Position <= n.scanned {
+	if n.ended || !n.Tail || at.Position <= n.Scanned {
 		return
 	}
 	if !n.offer(at.Position, at.Topic) {
-		fell[n] = n.scanned
-		n.tail, n.scanned = false, at.Position-1
+		fell[n] = n.Scanned
+		n.Tail, n.Scanned = false, at.Position-1
 		return
 	}
 	l.d.enqueue(n.endpoint)
@@ -192,11 +192,11 @@ func (d *Dispatcher) readOn(n *reader) {
 		n.markChanged()
 		n.lead.changed(0, 0)
 	}
-	if n.tail || n.pulling || n.ended || !n.lead.open() || n.room() <= 0 || n.until != 0 && n.scanned >= n.until {
+	if n.Tail || n.pulling || n.ended || !n.lead.open() || n.Room() <= 0 || n.until != 0 && n.Scanned >= n.until {
 		return
 	}
 	n.pulling = true
-	after, upTo, limit, to := n.scanned, uint64(math.MaxUint64), n.room(), n.endpoint.target
+	after, upTo, limit, to := n.Scanned, uint64(math.MaxUint64), n.Room(), n.endpoint.target
 	if n.until != 0 {
 		upTo = n.until
 	}
@@ -225,8 +225,8 @@ func (d *Dispatcher) readOn(n *reader) {
 		if n.until == 1 && reached == 0 && len(places) == 0 {
 			reached = 1 // the replay of an empty partition ends at 1, because 0 means no end
 		}
-		n.scanned = reached
-		n.tail = n.until == 0 && reached >= n.lead.position
+		n.Scanned = reached
+		n.Tail = n.until == 0 && reached >= n.lead.position
 		d.noteGaps(n, gaps)
 		d.enqueue(n.endpoint)
 		d.readOn(n)
@@ -322,17 +322,19 @@ func (l *leadership) saved(list []consumer.Consumer, readers []*reader, counts [
 	for i, n := range readers {
 		switch {
 		case err != nil:
-			n.leases.saved(err)
+			n.saved(err)
 			n.markChanged()
 		case broker.EpochOf(l.expirer.partition(), n.id) != list[i].Epoch:
-			if n.leases.saved(broker.ErrOutcomeUnknown); !n.ended {
+			if n.saved(broker.ErrOutcomeUnknown); !n.ended {
 				l.d.syncReader(l, n.endpoint, n.id)
 			}
 		default:
-			n.leases.saved(nil)
+			n.saved(nil)
 			n.unsaved -= counts[i]
 			n.floor = list[i].State.Floor
-			n.resumeTopics()
+			if !n.ended {
+				n.ResumeTopics()
+			}
 			l.d.enqueue(n.endpoint)
 			l.d.finishReplay(n)
 		}
@@ -377,7 +379,7 @@ func (l *leadership) markStale() {
 	}
 	l.swept = l.position
 	for _, n := range l.readers {
-		if n.tail && n.floor+staleFloor < l.position {
+		if n.Tail && n.floor+staleFloor < l.position {
 			n.markChanged()
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/progress"
 )
 
 // commit is the outcome of the log entry that carries a reader's changes. Concurrent calls share it.
@@ -37,14 +38,14 @@ func (c *commit) finish(err error) {
 	}
 }
 
-// saved notes the outcome of an entry. After an error it is unknown what a patch would apply to. s may be nil.
-func (s *leases) saved(err error) {
-	if s == nil {
+// saved notes the outcome of an entry. After an error it is unknown what a patch would apply to.
+func (n *reader) saved(err error) {
+	if n.leases == nil {
 		return
 	}
-	s.saving.finish(err)
-	if s.saving = nil; err != nil {
-		s.touched = nil
+	n.leases.saving.finish(err)
+	if n.leases.saving = nil; err != nil {
+		n.Unsaved()
 	}
 }
 
@@ -81,14 +82,14 @@ func (l *leadership) lapse(at time.Time) {
 	}
 	l.due = 0
 	for _, n := range l.readers {
-		if n.leases == nil || n.leases.due == 0 {
+		if n.Due == 0 {
 			continue
 		}
-		if n.leases.due > now {
-			n.lapseAt(n.leases.due)
+		if n.Due > now {
+			n.LapseAt(n.Due)
 			continue
 		}
-		expired, spent := n.lapse(now)
+		expired, spent := n.Lapse(now)
 		d.counters.Consumers.Expired += uint64(expired)
 		d.counters.Consumers.Failures += uint64(expired)
 		if expired > 0 {
@@ -106,26 +107,26 @@ func (l *leadership) lapse(at time.Time) {
 func (d *Dispatcher) bury(n *reader, items []*item, reason string) error {
 	d.mu.Lock()
 	items = slices.DeleteFunc(items, func(it *item) bool {
-		if it.dead != nil && !n.ended { // it has its dead letter
+		if it.Dead != nil && !n.ended { // it has its dead letter
 			d.finishItem(n, it, nil)
 		}
-		return it.dead != nil
+		return it.Dead != nil
 	})
 	d.enqueue(n.endpoint)
 	leads := n.commit() // a deposed leader does not know whether the events were acknowledged
 	failures := make(map[uint64]string, len(items))
 	for _, it := range items {
-		failures[it.position] = it.lastError
+		failures[it.Position] = it.LastError
 	}
 	d.mu.Unlock()
 	err := n.lead.await(n.lead.ctx, leads)
 	for len(items) > 0 {
 		places := make([]broker.Place, min(len(items), deadBatch))
 		for i := range places {
-			places[i].Position = items[i].position
+			places[i].Position = items[i].Position
 		}
 		batch := deadBatchOf(n, reason)
-		batch.lastError, batch.failures = errorExpired, failures
+		batch.lastError, batch.failures = progress.ErrorExpired, failures
 		var records []*broker.Record
 		if err == nil {
 			records, err = batch.copy(places)
@@ -141,9 +142,8 @@ func (d *Dispatcher) bury(n *reader, items []*item, reason string) error {
 		for i, record := range records {
 			switch it := items[i]; {
 			case n.ended:
-			case err != nil && it.dead == nil:
-				it.sending = false
-				n.postpone(it, d.now().Add(readRetry).UnixMilli(), 0)
+			case err != nil && it.Dead == nil:
+				n.Postpone(it, d.now().Add(readRetry).UnixMilli(), 0)
 			default:
 				d.finishItem(n, it, record)
 			}
@@ -157,8 +157,8 @@ func (d *Dispatcher) bury(n *reader, items []*item, reason string) error {
 
 // finishItem finishes a consumer's event that is in no queue. record is nil if the event is lost. d.mu is held.
 func (d *Dispatcher) finishItem(n *reader, it *item, record *broker.Record) {
-	if it.dead != nil {
-		record = it.dead
+	if it.Dead != nil {
+		record = it.Dead
 	}
 	d.complete(job{reader: n, item: it, endpoint: n.endpoint}, record)
 }

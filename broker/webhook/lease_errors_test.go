@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker/internal/progress"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -39,7 +40,7 @@ func TestADeadLetterCitesTheLastErrorOfItsOwnEvent(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		wantStrings(t, "errors", w.deadErrors(), []string{
-			"no such invoice  at line 1", "x" + strings.Repeat("é", 511), errorNacked, errorExpired + ": the lease of host 7 expired",
+			"no such invoice  at line 1", "x" + strings.Repeat("é", 511), errorNacked, progress.ErrorExpired + ": the lease of host 7 expired",
 		})
 	})
 }

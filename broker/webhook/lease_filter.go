@@ -43,11 +43,11 @@ func (q *pullQueue) inDemand() bool {
 
 // popUnfiltered takes the ready events that have not been compared with the consumer's present settings.
 func (n *reader) popUnfiltered() (items []*item) {
-	for i := 0; n.serving() && i < len(n.ready) && i+len(items) < filterAhead; {
-		if it := n.ready[i]; it.wantedBy == n.endpoint.target || it.tries > 0 {
+	for i := 0; n.serving() && i < len(n.Ready) && i+len(items) < filterAhead; {
+		if it := n.Ready[i]; it.WantedBy == n.endpoint.target || it.Tries > 0 {
 			i++
 		} else {
-			items = append(items, n.pop(i))
+			items = append(items, n.Pop(i))
 		}
 	}
 	return items

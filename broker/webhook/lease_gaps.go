@@ -36,14 +36,14 @@ func (d *Dispatcher) warnOfRetention(e *endpoint, topic string) {
 // gapsAt returns the gap of a lost event whose topic may be unknown. If the log no longer says, it has no offsets.
 func (n *reader) gapsAt(it *item) []protocol.Gap {
 	selectors := n.endpoint.selectors
-	_, gaps, _ := broker.PlacesOf(n.lead.expirer.partition(), selectors, it.position-1, it.position, 1, func(topic string) bool {
+	_, gaps, _ := broker.PlacesOf(n.lead.expirer.partition(), selectors, it.Position-1, it.Position, 1, func(topic string) bool {
 		return matching.Covers(selectors, topic)
 	})
 	if len(gaps) > 0 {
 		return gaps
 	}
-	if it.topic != "" {
-		return []protocol.Gap{{Topic: it.topic, Reason: protocol.GapExpired}}
+	if it.Topic != "" {
+		return []protocol.Gap{{Topic: it.Topic, Reason: protocol.GapExpired}}
 	}
 	for _, s := range selectors {
 		gaps = append(gaps, protocol.Gap{Topic: s.String(), Reason: protocol.GapExpired})

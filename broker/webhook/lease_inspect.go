@@ -32,11 +32,11 @@ type listing struct {
 }
 
 // stateAt returns the state under which a consumer's event is listed.
-func (it *item) stateAt(now int64) string {
+func stateAt(it *item, now int64) string {
 	switch {
-	case it.leased:
+	case it.Leased:
 		return protocol.EventLeased
-	case it.attempts > 0 && it.next > now:
+	case it.Attempts > 0 && it.Next > now:
 		return protocol.EventRetrying
 	}
 	return protocol.EventReady
@@ -82,12 +82,12 @@ func (d *Dispatcher) currentReadersFor(c *pulls.Call) (readers []*reader, partit
 func newListing(n *reader, state string, now int64) *listing {
 	l := &listing{
 		reader: n, to: n.endpoint.target, now: now, ready: (state == "" || state == protocol.EventReady) && n.redelivery == nil,
-		floor: n.readUpTo(), walked: n.readUpTo(), end: cmp.Or(n.until, math.MaxUint64),
+		floor: n.ReadUpTo(), walked: n.ReadUpTo(), end: cmp.Or(n.until, math.MaxUint64),
 	}
-	for _, it := range n.open {
+	for _, it := range n.Open {
 		l.queue = append(l.queue, *it)
 	}
-	slices.SortFunc(l.queue, func(a, b item) int { return cmp.Compare(a.position, b.position) })
+	slices.SortFunc(l.queue, func(a, b item) int { return cmp.Compare(a.Position, b.Position) })
 	return l
 }
 
@@ -97,10 +97,10 @@ func (l *listing) read(ctx context.Context, state string, limit int) (list []pro
 		if !ok {
 			break
 		}
-		if state != "" && it.stateAt(l.now) != state {
+		if state != "" && stateAt(&it, l.now) != state {
 			continue
 		}
-		stored, err := l.reader.lead.d.broker.RecordAt(l.reader.lead.partition, it.position)
+		stored, err := l.reader.lead.d.broker.RecordAt(l.reader.lead.partition, it.Position)
 		if err != nil {
 			return nil, err
 		}
@@ -108,7 +108,7 @@ func (l *listing) read(ctx context.Context, state string, limit int) (list []pro
 			continue
 		}
 		bytes += len(stored.Data)
-		if e := l.reader.original(stored); it.leased || l.to.wants(e) {
+		if e := l.reader.original(stored); it.Leased || l.to.wants(e) {
 			list = append(list, l.describe(&it, &e.Event))
 		}
 	}
@@ -124,19 +124,19 @@ func (l *listing) next(ctx context.Context) (it item, ok bool) {
 			break
 		}
 		for _, at := range places {
-			l.queue = append(l.queue, item{position: at.Position})
+			l.queue = append(l.queue, item{Position: at.Position})
 		}
 		l.walked = reached
 	}
 	if len(l.queue) == 0 || ctx.Err() != nil {
 		return it, false
 	}
-	if it, l.queue = l.queue[0], l.queue[1:]; !it.stream || !l.ready {
+	if it, l.queue = l.queue[0], l.queue[1:]; !it.Stream || !l.ready {
 		return it, true
 	}
-	if next, _ := p.NextOf(it.topic, it.position, l.floor, 0); next != 0 {
-		i, _ := slices.BinarySearchFunc(l.queue, next, func(other item, position uint64) int { return cmp.Compare(other.position, position) })
-		l.queue = slices.Insert(l.queue, i, item{position: next, topic: it.topic, stream: true})
+	if next, _ := p.NextOf(it.Topic, it.Position, l.floor, 0); next != 0 {
+		i, _ := slices.BinarySearchFunc(l.queue, next, func(other item, position uint64) int { return cmp.Compare(other.Position, position) })
+		l.queue = slices.Insert(l.queue, i, item{Position: next, Topic: it.Topic, Stream: true})
 	}
 	return it, true
 }
@@ -144,9 +144,9 @@ func (l *listing) next(ctx context.Context) (it item, ok bool) {
 func (l *listing) describe(it *item, e *protocol.Event) protocol.ConsumerEvent {
 	v := protocol.ConsumerEvent{
 		Topic: e.Topic, Offset: e.Offset, Epoch: e.Epoch, Time: time.Unix(0, e.Time).UTC(),
-		State: it.stateAt(l.now), Attempts: it.tries, Worker: it.worker, LastError: it.lastError,
+		State: stateAt(it, l.now), Attempts: it.Tries, Worker: it.Worker, LastError: it.LastError,
 	}
-	switch at := time.UnixMilli(it.next).UTC(); v.State {
+	switch at := time.UnixMilli(it.Next).UTC(); v.State {
 	case protocol.EventLeased:
 		v.LeaseEnds = at
 	case protocol.EventRetrying:
@@ -161,8 +161,8 @@ func (d *Dispatcher) retryNow(ctx context.Context, c *pulls.Call) (r pulls.Reply
 	readers, partitions, err := d.currentReadersFor(c)
 	selected := map[*item]*reader{}
 	for _, n := range readers {
-		for _, it := range n.waiting {
-			if it.attempts > 0 && (c.Retry.Topic == "" || n.redelivery != nil || it.failedIn == c.Retry.Topic) {
+		for _, it := range n.Waiting {
+			if it.Attempts > 0 && (c.Retry.Topic == "" || n.redelivery != nil || n.TopicOf(it) == c.Retry.Topic) {
 				selected[it] = n
 			}
 		}
@@ -177,7 +177,7 @@ func (d *Dispatcher) retryNow(ctx context.Context, c *pulls.Call) (r pulls.Reply
 	d.mu.Lock()
 	var commits []*commit
 	for _, n := range readers {
-		r.Count += n.hasten(func(it *item) bool { return selected[it] != nil })
+		r.Count += n.Hasten(func(it *item) bool { return selected[it] != nil })
 		commits = append(commits, n.commit())
 	}
 	d.enqueue(readers[0].endpoint)
@@ -192,7 +192,7 @@ func (d *Dispatcher) narrow(ctx context.Context, selected map[*item]*reader, q p
 		if q.Topic == "" || q.Offset == 0 && n.redelivery == nil {
 			continue
 		}
-		stored, err := d.broker.RecordAt(n.lead.partition, it.position)
+		stored, err := d.broker.RecordAt(n.lead.partition, it.Position)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}

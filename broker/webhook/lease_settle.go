@@ -13,11 +13,8 @@ import (
 
 const reasonNacked = "rejected by a worker (nack with dead)"
 
-// Errors of attempts for which no worker has given one.
-const (
-	errorNacked  = "a worker nacked the event"
-	errorExpired = "no worker acknowledged the event"
-)
+// errorNacked is the error of an attempt whose worker has given none.
+const errorNacked = "a worker nacked the event"
 
 // settling is the part of an ack, nack, release or extend that concerns one partition, on its leader.
 type settling struct {
@@ -76,39 +73,34 @@ func (d *Dispatcher) routingOf(partition uint16) (routing catalog.Routing, curre
 // apply settles one receipt. It returns "" for success, and [protocol.NoLeader] if the caller should retry.
 func (s *settling) apply(r pulls.Receipt) protocol.Code {
 	op, n := s.call.Op, s.readers[0].lead.readers[s.call.ID+r.Reader]
-	if n == nil || !n.owes(broker.Place{Position: r.Position, Topic: r.Topic}) { // a replay's reader ends after its last event
+	if n == nil || !n.Owes(r.Position, r.Topic) { // a replay's reader ends after its last event
 		if op == pulls.OpAck || op != pulls.OpExtend && s.call.Again {
 			return ""
 		}
 		return protocol.LeaseLost
 	}
-	it := n.open[r.Position]
+	it := n.Open[r.Position]
 	switch {
-	case it == nil || it.first&^tokenReturned != r.Token:
+	case it == nil || !it.HasToken(r.Token):
 		if (op == pulls.OpNack || op == pulls.OpRelease) && s.call.Again {
 			return "" // the first call has freed the event
 		}
 		return protocol.LeaseLost
-	case it.sending:
+	case it.Sending:
 		return protocol.NoLeader
-	case !it.leased && isLeased(s.readers, it.position):
+	case !it.Leased && isLeased(s.readers, it.Position):
 		return protocol.LeaseLost
 	case op == pulls.OpAck:
-		if !it.leased {
-			n.unqueue(it)
-		}
-		if n.leases.probe.item == it {
-			n.hasten(func(other *item) bool { return other.backoff })
-		}
+		n.Acknowledge(it)
 		s.d.counters.Consumers.Acks++
 		s.d.finishItem(n, it, &broker.Record{Position: r.Position, Event: protocol.Event{Offset: r.Offset}})
-	case it.first&tokenReturned == 0:
+	case !it.Returned():
 		s.applyToLease(n, it)
 	case op == pulls.OpExtend:
 		return protocol.LeaseLost
-	case op == pulls.OpDead, op == pulls.OpNack && n.spent(it):
-		n.unqueue(it)
-		it.lastError = cmp.Or(s.call.Error, errorNacked)
+	case op == pulls.OpDead, op == pulls.OpNack && n.Spent(it):
+		n.Unqueue(it)
+		it.LastError = cmp.Or(s.call.Error, errorNacked)
 		s.doom(n, it)
 	}
 	return ""
@@ -117,27 +109,24 @@ func (s *settling) apply(r pulls.Receipt) protocol.Code {
 // applyToLease changes a lease that its worker has not given back. It may have expired.
 func (s *settling) applyToLease(n *reader, it *item) {
 	c, now := s.call, s.d.now()
-	switch n.revive(it); c.Op {
+	switch c.Op {
 	case pulls.OpExtend:
-		n.hold(it, now.Add(cmp.Or(c.Duration, leaseOf(n.endpoint.hook))).UnixMilli())
+		n.Extend(it, now.Add(cmp.Or(c.Duration, leaseOf(n.endpoint.hook))).UnixMilli())
 	case pulls.OpRelease:
-		n.giveBack(it)
+		n.Release(it)
 	default:
-		n.unhold(it)
-		it.first |= tokenReturned
-		it.lastError = cmp.Or(c.Error, errorNacked)
+		it.LastError = cmp.Or(c.Error, errorNacked)
 		s.d.counters.Consumers.Failures++
 		if c.Op == pulls.OpDead {
-			n.countFailure(it, now.UnixMilli())
+			n.Reject(it, now.UnixMilli())
 			s.doom(n, it)
-		} else if !n.fail(it, c.Duration, now.UnixMilli()) {
+		} else if !n.Nack(it, c.Duration, now.UnixMilli()) {
 			s.doom(n, it)
 		}
 	}
 }
 
 func (s *settling) doom(n *reader, it *item) {
-	it.sending, it.next = true, s.d.now().Add(readRetry).UnixMilli() // after a failover, the repeated call comes first
-	n.touch(it)
+	n.Doom(it, s.d.now().Add(readRetry).UnixMilli()) // after a failover, the repeated call comes first
 	s.doomed[n] = append(s.doomed[n], it)
 }

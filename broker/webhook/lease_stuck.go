@@ -22,27 +22,27 @@ func (s stuckJobs) or(other stuckJobs) stuckJobs {
 // stuck describes the oldest event whose worker keeps extending its lease, and the oldest that keeps failing.
 func (n *reader) stuck(now int64) (s stuckJobs) {
 	var hung, failing *item
-	for _, it := range n.open {
+	for _, it := range n.Open {
 		switch {
-		case it.leased && it.overdue <= now && (hung == nil || it.position < hung.position):
+		case it.Leased && it.Overdue <= now && (hung == nil || it.Position < hung.Position):
 			hung = it
-		case it.backoff && it.attempts >= failingAttempts && (failing == nil || it.position < failing.position):
+		case it.Backoff && it.Attempts >= failingAttempts && (failing == nil || it.Position < failing.Position):
 			failing = it
 		}
 	}
 	if hung != nil {
 		s.Hung = fmt.Sprintf("an event of %s has been leased for %v, so its handler may hang; restart its worker and set a handler timeout, or raise the lease if jobs take this long",
-			n.topicOf(hung), (time.Duration(now-hung.since) * time.Millisecond).Truncate(time.Second))
+			n.TopicOf(hung), (time.Duration(now-hung.Since) * time.Millisecond).Truncate(time.Second))
 	}
 	if failing != nil {
-		s.Failing = fmt.Sprintf("an event of %s has failed %d times; read its error with 'pushctl consumers events'", n.topicOf(failing), failing.attempts)
+		s.Failing = fmt.Sprintf("an event of %s has failed %d times; read its error with 'pushctl consumers events'", n.TopicOf(failing), failing.Attempts)
 	}
 	return s
 }
 
 // noteLeased notes when an attempt has begun, and from when on it looks hung.
-func (it *item) noteLeased(now time.Time, lease time.Duration) {
-	it.since, it.overdue = now.UnixMilli(), now.Add(max(hungLeases*lease, hungAfter)).UnixMilli()
+func noteLeased(it *item, now time.Time, lease time.Duration) {
+	it.Since, it.Overdue = now.UnixMilli(), now.Add(max(hungLeases*lease, hungAfter)).UnixMilli()
 }
 
 // Warnings describes the consumers with a hung job or a backlog near its limit, in the partitions that this node leads.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/progress"
 	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -95,15 +96,15 @@ func (t *taking) round(least int) bool {
 		return false
 	}
 	var items []*item
-	for most := min(max(t.call.Limit-len(t.granted), least), pullReadAhead, maxLeases-n.leases.held); len(items) < most && len(n.ready) > 0; {
-		items = append(items, n.pop(n.nextTurn()))
+	for most := min(max(t.call.Limit-len(t.granted), least), pullReadAhead, progress.MaxLeases-n.Held); len(items) < most && len(n.Ready) > 0; {
+		items = append(items, n.Pop(n.NextTurn()))
 	}
 	count := len(items)
-	n.leases.held += count // so that concurrent calls respect the limit
+	n.Held += count // so that concurrent calls respect the limit
 	d.mu.Unlock()
 	found, err := t.read(n, items)
 	d.mu.Lock()
-	if n.leases.held -= count; n.ended {
+	if n.Held -= count; n.ended {
 		return false
 	}
 	t.handOverAll(n, items, found, err)
@@ -115,17 +116,17 @@ func (t *taking) handOverAll(n *reader, items []*item, found []fetched, err erro
 	d, now := t.d, t.d.now()
 	n.lead.expirer.noteRemovals()
 	for i, it := range items {
-		it.sending = false
+		it.Sending = false
 		switch {
-		case it.dead != nil:
+		case it.Dead != nil:
 			d.finishItem(n, it, nil)
 		case i < len(found):
 			t.handOver(n, it, found[i], now)
 		case i == len(found) && err != nil:
-			d.log.Error("an event for a consumer could not be read", "consumer", t.to.hook.Pull.Name, "partition", n.lead.partition, "position", it.position, "err", err)
-			n.putBack(it, now.Add(readRetry).UnixMilli())
+			d.log.Error("an event for a consumer could not be read", "consumer", t.to.hook.Pull.Name, "partition", n.lead.partition, "position", it.Position, "err", err)
+			n.PutBack(it, now.Add(readRetry).UnixMilli())
 		default:
-			n.putBack(it, 0)
+			n.PutBack(it, 0)
 		}
 	}
 	d.readOn(n)
@@ -141,7 +142,7 @@ func (t *taking) nextReader() *reader {
 		first = 1 + e.pull.turn/replayTurns%(len(t.readers)-1)
 	}
 	for i := range t.readers {
-		if n := t.readers[(first+i)%len(t.readers)]; len(n.ready) > 0 && n.leases.held < maxLeases && n.serving() {
+		if n := t.readers[(first+i)%len(t.readers)]; len(n.Ready) > 0 && n.Held < progress.MaxLeases && n.serving() {
 			return n
 		}
 	}
@@ -158,7 +159,7 @@ type fetched struct {
 func (t *taking) read(n *reader, items []*item) (list []fetched, err error) {
 	for wanted := t.call.Limit - len(t.granted); wanted > 0 && len(list) < len(items); {
 		var c fetched
-		if c.record, err = t.d.broker.RecordAt(n.lead.partition, items[len(list)].position); err != nil {
+		if c.record, err = t.d.broker.RecordAt(n.lead.partition, items[len(list)].Position); err != nil {
 			return list, err
 		}
 		if c.record == nil {
@@ -183,26 +184,25 @@ func (t *taking) read(n *reader, items []*item) (list []fetched, err error) {
 func (t *taking) handOver(n *reader, it *item, c fetched, now time.Time) {
 	switch {
 	case c.envelope == nil:
-		n.salvage(it)
+		n.Salvage(it)
 		t.d.finishItem(n, it, c.record)
 	case t.filtering:
-		it.wantedBy = t.to
-		n.putBack(it, 0)
-	case isLeased(t.readers, it.position):
-		n.putBack(it, now.Add(leasedElsewhere).UnixMilli())
+		it.WantedBy = t.to
+		n.PutBack(it, 0)
+	case isLeased(t.readers, it.Position):
+		n.PutBack(it, now.Add(leasedElsewhere).UnixMilli())
 	default:
-		it.topic, it.first, it.worker = c.record.Topic, t.call.Token, t.call.Worker
-		it.tries++
-		n.hold(it, now.Add(t.lease).UnixMilli())
-		it.noteLeased(now, max(t.lease, leaseOf(t.to.hook)))
-		r := pulls.Receipt{Reader: strings.TrimPrefix(n.id, t.call.ID), Topic: it.topic, Position: it.position, Offset: c.record.Offset, Token: it.first}
-		t.granted = append(t.granted, grant{r, c.envelope, it.tries})
+		it.Topic, it.Worker = c.record.Topic, t.call.Worker
+		n.Grant(it, t.call.Token, now.Add(t.lease).UnixMilli())
+		noteLeased(it, now, max(t.lease, leaseOf(t.to.hook)))
+		r := pulls.Receipt{Reader: strings.TrimPrefix(n.id, t.call.ID), Topic: it.Topic, Position: it.Position, Offset: c.record.Offset, Token: it.First}
+		t.granted = append(t.granted, grant{r, c.envelope, it.Tries})
 	}
 }
 
 // isLeased reports whether any reader has leased an event: a replay can overlap the consumer's own reader.
 func isLeased(readers []*reader, position uint64) bool {
-	return slices.ContainsFunc(readers, func(n *reader) bool { return n.open[position] != nil && n.open[position].leased })
+	return slices.ContainsFunc(readers, func(n *reader) bool { return n.Open[position] != nil && n.Open[position].Leased })
 }
 
 // encode returns the envelopes, each after a comma.
@@ -224,9 +224,9 @@ func (t *taking) encode() []byte {
 // undo frees the events of a take that reached no worker, and keeps its gaps for the next pull. d.mu is held.
 func (d *Dispatcher) undo(readers []*reader, token int64, gaps []protocol.Gap) {
 	for _, n := range readers {
-		for _, it := range n.open {
-			if it.first == token && !it.sending {
-				n.giveBack(it)
+		for _, it := range n.Open {
+			if it.First == token && !it.Sending {
+				n.Release(it)
 			}
 		}
 		n.markChanged()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/progress"
 	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 )
@@ -116,7 +117,7 @@ func TestRetriesDoNotUseUpLeasesAndLimitsAreReported(t *testing.T) {
 		for i, reason := range []string{"limit of 1024 leases", "await a retry", "await a retry"} {
 			want := []int{1024, 1000, 0}[i]
 			if got := w.leaseAll(func(r []string) { held = append(held, r) }); got != want {
-				t.Fatalf("got %d leases beside %d retries, want %d", got, i*maxLeases, want)
+				t.Fatalf("got %d leases beside %d retries, want %d", got, i*progress.MaxLeases, want)
 			}
 			w.failOver()
 			w.wantPull()

@@ -26,9 +26,6 @@ const (
 	keptAnswer     = 2 << 10          // shown to the owner
 	loggedAnswer   = 256              // of a refusal, remembered with its attempt
 
-	firstDelay      = 2 * time.Second
-	delayFactor     = 3
-	maxDelay        = 6 * time.Hour
 	maxRetryAfter   = 24 * time.Hour
 	defaultAttempts = 24
 	maxAttempts     = 1000

@@ -40,7 +40,7 @@ func (d *Dispatcher) Stats() Stats {
 			s.Failing++
 		}
 		for _, n := range e.readers {
-			s.Pending += len(n.open) - n.inFlight
+			s.Pending += len(n.Open) - n.inFlight
 		}
 	}
 	return s

@@ -79,7 +79,7 @@ func (d *Dispatcher) answer(q question) (r reply) {
 		r.Leasable, r.Pulled = e.hasLeasable(), d.pulledLately(e)
 	}
 	for _, n := range e.readers {
-		r.Failed = max(r.Failed, n.share.failed)
+		r.Failed = max(r.Failed, n.Failed())
 		if n.leases != nil {
 			r.Stuck = r.Stuck.or(n.stuck(d.now().UnixMilli()))
 		}

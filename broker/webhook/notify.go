@@ -151,8 +151,8 @@ func gapsTouch(a, b protocol.Gap) bool {
 // is held.
 func (d *Dispatcher) notifyVanished(j job, after, upTo uint64) {
 	n := j.reader
-	if j.item.topic != "" {
-		if lost := d.broker.Partition(n.lead.partition).Missed(j.item.topic, after, upTo); len(lost) > 0 {
+	if j.item.Topic != "" {
+		if lost := d.broker.Partition(n.lead.partition).Missed(j.item.Topic, after, upTo); len(lost) > 0 {
 			d.noteGaps(n, lost)
 			return
 		}
@@ -162,8 +162,8 @@ func (d *Dispatcher) notifyVanished(j job, after, upTo uint64) {
 		return
 	}
 	d.counters.Gaps++
-	detail := map[string]any{"partition": n.lead.partition, "position": j.item.position}
-	n.recordLoss(fmt.Sprintf("%s/%d/%d", n.id, n.lead.partition, j.item.position), detail)
+	detail := map[string]any{"partition": n.lead.partition, "position": j.item.Position}
+	n.recordLoss(fmt.Sprintf("%s/%d/%d", n.id, n.lead.partition, j.item.Position), detail)
 	j.endpoint.noteError(d.now(), "an event was removed by retention before it could be delivered")
 }
 

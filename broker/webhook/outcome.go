@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/progress"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -26,29 +27,29 @@ func (d *Dispatcher) finish(j job, record *broker.Record, r result) {
 	defer d.mu.Unlock()
 	d.release(j)
 	if given != "" && !buried {
-		it.next = d.now().Add(readRetry).UnixMilli()
+		it.Next = d.now().Add(readRetry).UnixMilli()
 	}
 	if j.reader.ended || j.ctx.Err() != nil {
 		return
 	}
 	j.reader.lead.expirer.noteRemovals()
-	if it.removed && it.dead == nil && !buried && r.verdict != delivered && r.verdict != filtered {
-		j.reader.lead.expirer.queue(j.reader, broker.Place{Position: it.position, Topic: it.topic})
+	if it.Removed && it.Dead == nil && !buried && r.verdict != delivered && r.verdict != filtered {
+		j.reader.lead.expirer.queue(j.reader, broker.Place{Position: it.Position, Topic: it.Topic})
 	}
-	it.sending, it.removed = false, false
+	it.Sending, it.Removed = false, false
 	switch {
-	case it.dead != nil:
-		d.complete(j, it.dead)
+	case it.Dead != nil:
+		d.complete(j, it.Dead)
 	case r.verdict == delivered, r.verdict == filtered, r.verdict == vanished:
 		d.complete(j, record)
 	case r.verdict == unread:
-		d.log.Error("an event for a webhook could not be read", "webhook", e.hook.ID, "partition", j.reader.lead.partition, "position", it.position, "err", r.reason)
+		d.log.Error("an event for a webhook could not be read", "webhook", e.hook.ID, "partition", j.reader.lead.partition, "position", it.Position, "err", r.reason)
 		j.reader.retry(it, d.now().Add(readRetry).UnixMilli())
 	default:
 		if buried {
 			d.complete(j, record)
 		} else {
-			j.reader.retry(it, it.next)
+			j.reader.retry(it, it.Next)
 		}
 		j.reader.lead.changed(0, 0)
 	}
@@ -75,7 +76,7 @@ func (d *Dispatcher) noteAnswer(j job, record *broker.Record, r *result) (given 
 	d.counters.Add(count)
 	a := newLogged(&j.reader.original(record).Event, j.to.hook.Spec.URL, int32(j.attempt), r)
 	if r.verdict != delivered && given == "" && !e.stopping {
-		a.next = max(it.next, e.hold)
+		a.next = max(it.Next, e.hold)
 	}
 	if given != "" {
 		a.reason += "; dead-lettered: " + given
@@ -87,19 +88,19 @@ func (d *Dispatcher) noteAnswer(j job, record *broker.Record, r *result) (given 
 func (d *Dispatcher) noteFailure(j job, r *result) (given string) {
 	e, it := j.endpoint, j.item
 	if j.to.url.String() != e.url.String() { // the webhook has another URL by now: this answer says nothing about that
-		it.next = r.at.Add(r.took).UnixMilli()
+		it.Next = r.at.Add(r.took).UnixMilli()
 		return ""
 	}
 	counts := !e.breaker.open && r.verdict != throttled
-	e.noteFailure(r, it, uint64(j.reader.lead.partition)<<48^it.position)
+	e.noteFailure(r, it, uint64(j.reader.lead.partition)<<48^it.Position)
 	now := r.at.UnixMilli()
-	if it.first == 0 {
-		it.first = now
+	if it.First == 0 {
+		it.First = now
 	}
 	if counts {
-		it.attempts++
+		it.Attempts++
 	}
-	it.next = r.at.Add(r.took + jitter(delay(max(it.attempts, 1)))).UnixMilli()
+	it.Next = r.at.Add(r.took + jitter(progress.Backoff(max(it.Attempts, 1)))).UnixMilli()
 	if e.failing != 0 && !e.notified && r.at.Sub(time.UnixMilli(e.failing)) >= failingEvent {
 		e.notified = true
 		d.notify(e, stateFailing, r.at, map[string]any{"since": time.UnixMilli(e.failing).UTC(), "error": r.reason})
@@ -124,11 +125,11 @@ func (e *endpoint) giveUpReason(it *item, r *result) string {
 		return "" // the event waits until the endpoint is enabled again
 	case r.verdict == refusedForGood:
 		return reasonAborted
-	case r.verdict == malformed && it.attempts >= poisonAttempts:
+	case r.verdict == malformed && it.Attempts >= poisonAttempts:
 		return reasonRejected
-	case it.attempts >= e.hook.Spec.MaxAttempts:
+	case it.Attempts >= e.hook.Spec.MaxAttempts:
 		return reasonAttempts
-	case r.at.Sub(time.UnixMilli(it.first)) >= e.maxAge:
+	case r.at.Sub(time.UnixMilli(it.First)) >= e.maxAge:
 		return reasonAge
 	}
 	return ""
@@ -138,15 +139,16 @@ func (e *endpoint) giveUpReason(it *item, r *result) string {
 // nil if this event was lost, too. d.mu is held.
 func (d *Dispatcher) complete(j job, record *broker.Record) {
 	n, it := j.reader, j.item
-	after, had := it.position-1, it.seen
+	after, had := it.Position-1, it.Seen
 	if record != nil {
 		after, had = record.Position, record.Offset
 	}
-	if record == nil && !it.stream {
-		d.notifyVanished(j, after, it.position)
+	if record == nil && !it.Stream {
+		d.notifyVanished(j, after, it.Position)
 	}
-	n.complete(it, after, had)
-	n.endProbe(it, d.now().UnixMilli())
+	n.Complete(it, after, had, d.now().UnixMilli())
+	n.unsaved++
+	n.markChanged()
 	n.redelivery.release(n, it)
 	n.lead.changed(1, n.unsaved)
 	d.readOn(n)

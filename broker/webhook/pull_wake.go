@@ -32,7 +32,7 @@ func (d *Dispatcher) peek(c *pulls.Call) (r pulls.Reply) {
 	r.Ready = e.leasable()
 	for _, n := range e.readers {
 		l := n.lead
-		if r.Ready[l.partition] == 0 && (n.pulling || n.suspended > 0 || n.tail && l.position < d.broker.Position(l.partition)) {
+		if r.Ready[l.partition] == 0 && (n.pulling || n.suspended > 0 || n.Tail && l.position < d.broker.Position(l.partition)) {
 			r.Ready[l.partition] = pulls.StillReading
 		}
 	}
@@ -47,7 +47,7 @@ func (d *Dispatcher) peek(c *pulls.Call) (r pulls.Reply) {
 func (d *Dispatcher) catchUp(e *endpoint) {
 	for _, n := range slices.Clone(e.readers) {
 		l, end := n.lead, d.broker.Position(n.lead.partition)
-		for try := 0; try < maxCatchUps && n.tail && !n.ended && l.position < end; try++ {
+		for try := 0; try < maxCatchUps && n.Tail && !n.ended && l.position < end; try++ {
 			d.mu.Unlock()
 			l.offerBatch()
 			d.mu.Lock()

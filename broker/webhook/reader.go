@@ -2,79 +2,41 @@ package webhook
 
 import (
 	"cmp"
-	"iter"
-	"maps"
+	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/internal/progress"
 )
 
-// item is an event that a reader is not done with. If it is a stream, it also stands for all later events of its
-// topic.
-type item struct {
-	position uint64
-	topic    string // "" if another leader has replicated the event, and it is no stream
-	stream   bool
-	seen     uint64 // offset of the topic's event before this one; 0: unknown
-	attempts int    // failed requests that count
-	tries    int    // all requests
-	first    int64  // milliseconds since 1970 of the first failure; 0: none
-	next     int64  // when to try again
-	suspect  bool   // a failure of it has not counted against the endpoint
+type item = progress.Item
 
-	backlog  int    // estimate of the later events that a stream stands for
-	failed   bool   // counted in the reader's share,
-	failedIn string // under this topic
-
-	backoff   bool    // a consumer's event waits for the backoff, and not for an explicit delay; not replicated
-	wantedBy  *target // the settings under which a consumer's event is known to pass the filter
-	expiries  int     // leases that have expired; not replicated
-	since     int64   // when the latest lease began, or this leader took it over
-	overdue   int64   // when that lease looks hung
-	worker    string  // label of the latest lease; not replicated
-	lastError string  // of a consumer's latest failed attempt; not replicated
-
-	leased  bool           // a worker has it
-	sending bool           // its request is in flight
-	removed bool           // retention removed the event during the request
-	dead    *broker.Record // the event, or the last of its stream, that was dead-lettered during the request or lease
-}
-
-// reader reads one partition for one webhook: the working form of a consumer. It knows how far it has read, and which
-// of those events are open, which means not done with. It reads only the index, and looks at no clock. The dispatcher's mutex
-// guards it.
+// reader reads one partition for one webhook or consumer. It connects a [progress.Reader], whose log and owner it is, to
+// the endpoint and the leadership. The dispatcher's mutex guards it.
 type reader struct {
+	progress.Reader
+
 	endpoint *endpoint
 	lead     *leadership
 	id       string
 	epoch    uint64
-	ordered  bool
 	until    uint64 // a replay's end; 0: none
 
 	redelivery *redelivery // nil unless it reads dead letters; never changes
+	leases     *leases     // nil for a webhook
 
-	scanned uint64 // everything up to here was read
-	tail    bool   // the reader is at the end of the log: everything up to lead.position was read, too
-	pulling bool
-	ended   bool // the replay is over, or the catalog or the leader has changed
-
-	suspended int // rewinds and filter passes that are under way
-
-	open    map[uint64]*item // by position
-	streams map[string]*item // by topic
-	ready   []*item
-	waiting []*item // to be tried again, each at its time
+	pulling   bool
+	ended     bool // the replay is over, or the catalog or the leader has changed
+	suspended int  // rewinds and filter passes that are under way
 
 	early      broker.EarlyGaps // belongs to the goroutine that is pulling
 	scan       *ageScan         // nil until the reader has had a backlog
 	removed    []broker.Place   // undelivered events that retention removed, and that await their dead letter
 	removedFor string           // the owner for whom they are counted
-
-	share  share
-	leases *leases // nil for a webhook
 
 	inFlight int
 	unsaved  int // events that are done with, which is not replicated yet
@@ -84,24 +46,15 @@ type reader struct {
 }
 
 func newReader(e *endpoint, l *leadership, c consumer.Consumer, ordered bool, now time.Time) *reader {
-	n := &reader{
-		endpoint: e, lead: l, id: c.ID, epoch: c.Epoch, ordered: ordered, until: c.State.Until,
-		scanned: c.State.Floor, floor: c.State.Floor, open: map[uint64]*item{}, streams: map[string]*item{},
-	}
-	if e.pull != nil {
+	n := &reader{endpoint: e, lead: l, id: c.ID, epoch: c.Epoch, until: c.State.Until, floor: c.State.Floor}
+	n.Reader = progress.Reader{Log: n, Owner: n, Ordered: ordered, Leasing: e.pull != nil}
+	n.Restore(&c.State, now.UnixMilli(), rand.Uint64())
+	if n.Leasing {
 		n.leases = &leases{gaps: c.State.Gaps}
 	}
-	for _, o := range c.State.Open {
-		it := &item{position: o.Position, topic: o.Topic, stream: o.Topic != "", attempts: int(o.Attempts), tries: int(o.Tries), first: o.First}
-		if n.add(it); it.stream {
-			it.backlog, n.share.heldBack = unknownBacklog, !ordered
-		}
-		if n.leases != nil {
-			n.restoreLease(it, o.Next, now)
-		} else if it.attempts > 0 { // the last leader's clock may have been wrong: it must not delay the event for long
-			it.next = min(o.Next, now.UnixMilli()+int64(delay(it.attempts)/time.Millisecond)*6/5)
-			n.ready = n.ready[:len(n.ready)-1]
-			n.waiting = append(n.waiting, it)
+	for _, it := range n.Open {
+		if it.Leased {
+			noteLeased(it, now, max(leaseOf(e.hook), time.UnixMilli(it.Next).Sub(now)))
 		}
 	}
 	if strings.HasSuffix(c.ID, redeliverySuffix) {
@@ -111,51 +64,52 @@ func newReader(e *endpoint, l *leadership, c consumer.Consumer, ordered bool, no
 	return n
 }
 
-func (n *reader) add(it *item) {
-	n.open[it.position] = it
-	n.touch(it)
-	if it.stream {
-		n.streams[it.topic] = it
+// Settings implements [progress.Owner]. Streams wait for the upgrade, since an older leader delivers one event of a
+// stream at a time.
+func (n *reader) Settings() progress.Settings {
+	e := n.endpoint
+	s := progress.Settings{MaxAttempts: e.hook.Spec.MaxAttempts, ReadAhead: pullReadAhead, Rejecting: e.breaker.rejecting, Streams: n.lead.d.sharing}
+	if !n.Leasing {
+		s.ReadAhead = max(minReadAhead, 2*e.hook.Spec.Concurrency)
 	}
-	n.ready = append(n.ready, it)
+	return s
 }
 
-// readAhead returns how many events the reader keeps at hand, and how many it has. Retries do not count, so they leave
-// room for other topics. After a rejection it takes all that it can store, in order to find those that the endpoint
-// accepts.
-func (n *reader) readAhead() (wanted, has int) {
-	retries := max(n.share.failed, len(n.waiting))
-	switch {
-	case n.leases != nil:
-		return pullReadAhead, max(len(n.ready)-(retries-len(n.waiting)), 0)
-	case n.endpoint.breaker.rejecting:
-		return consumer.MaxOpenEvents, 0
+// QueueRemoved implements [progress.Owner].
+func (n *reader) QueueRemoved(it *item) {
+	n.lead.expirer.queue(n, broker.Place{Position: it.Position, Topic: it.Topic})
+}
+
+// LapseAt implements [progress.Owner].
+func (n *reader) LapseAt(at int64) { n.lead.due = min(cmp.Or(n.lead.due, at), at) }
+
+// Offered implements [progress.Log].
+func (n *reader) Offered() uint64 { return n.lead.position }
+
+// TopicAt implements [progress.Log].
+func (n *reader) TopicAt(position uint64) string {
+	return broker.ExpiryOf(n.lead.expirer.partition()).TopicOf(position)
+}
+
+// Follow implements [progress.Log]. It reports the events that were lost before the topic's next one.
+func (n *reader) Follow(topic string, after, had uint64) (next, before uint64) {
+	next, lost := n.lead.expirer.partition().NextOf(topic, after, n.ReadUpTo(), had)
+	n.lead.expirer.noteRemovals() // NextOf may have skipped an event that was removed just now
+	n.lead.d.noteGaps(n, lost)
+	if len(lost) > 0 {
+		had = lost[len(lost)-1].To
 	}
-	return max(minReadAhead, 2*n.endpoint.hook.Spec.Concurrency), len(n.open) - retries
+	return next, had
 }
 
-// room returns how many more events the reader takes.
-func (n *reader) room() int {
-	wanted, has := n.readAhead()
-	return min(consumer.MaxOpenEvents-len(n.open), wanted-has)
-}
-
-// offer takes the next event that matches. It returns false if there is no room.
+// offer takes the next event that matches, unless it is a dead letter. It returns false if there is no room.
 func (n *reader) offer(position uint64, topic string) bool {
-	if head := n.streams[topic]; head != nil {
-		head.backlog++
-		return true // the stream gets to it later
-	}
-	if n.scan.covers(broker.Place{Position: position, Topic: topic}) {
+	if n.scan.covers(broker.Place{Position: position, Topic: topic}) && n.Streams[topic] == nil {
 		n.markChanged()
 		n.lead.changed(0, 0)
-		return true // it is a dead letter
+		return true
 	}
-	if n.room() <= 0 {
-		return false
-	}
-	n.add(&item{position: position, topic: topic, stream: n.ordered || n.needsStream(topic)})
-	return true
+	return n.Offer(position, topic)
 }
 
 // serving reports whether the reader may hand over events.
@@ -170,46 +124,19 @@ func (n *reader) nextItem(now int64, probe bool) *item {
 	if !n.sendable() {
 		return nil
 	}
-	n.makeReady(now, probe)
-	if len(n.ready) == 0 {
+	n.MakeReady(now, probe)
+	if len(n.Ready) == 0 {
 		return nil
 	}
-	return n.take(n.nextTurn())
+	return n.take(n.NextTurn())
 }
 
 // take begins the request of the ready event at an index.
 func (n *reader) take(i int) *item {
-	it := n.pop(i)
-	it.tries++
+	it := n.Pop(i)
+	it.Tries++
 	n.inFlight++
 	return it
-}
-
-// makeReady moves the events that are due from waiting to ready; for a probe, at least the oldest.
-func (n *reader) makeReady(now int64, probe bool) {
-	if probe && len(n.ready) == 0 && len(n.waiting) > 0 {
-		now = max(now, slices.MinFunc(n.waiting, func(a, b *item) int { return cmp.Compare(a.position, b.position) }).next)
-	}
-	kept := n.waiting[:0]
-	for _, it := range n.waiting {
-		if it.next <= now {
-			n.ready = append(n.ready, it)
-		} else {
-			kept = append(kept, it)
-		}
-	}
-	clear(n.waiting[len(kept):])
-	n.waiting = kept
-}
-
-// due returns when the next waiting event is due, 0 if none waits.
-func (n *reader) due() (at int64) {
-	for _, it := range n.waiting {
-		if at == 0 || it.next < at {
-			at = it.next
-		}
-	}
-	return at
 }
 
 // markChanged notes that the state has to be replicated.
@@ -220,50 +147,33 @@ func (n *reader) markChanged() {
 	}
 }
 
-// complete notes that the reader is done with an event. A stream goes on with the next event of its topic after a
-// position, whose offset is had.
-func (n *reader) complete(it *item, after, had uint64) {
-	delete(n.open, it.position)
-	if n.touch(it); it.leased {
-		n.leases.held--
-	}
-	n.share.forget(it)
-	n.unsaved++
-	n.markChanged()
-	if it.stream {
-		next, had := n.follow(it.topic, after, had)
-		n.advance(it, next, had)
-	}
-}
-
 // retry has an event wait until it is due again.
 func (n *reader) retry(it *item, next int64) {
-	it.next = next
-	n.noteFailed(it)
-	n.waiting = append(n.waiting, it)
+	n.Retry(it, next)
 	n.markChanged()
-}
-
-// readUpTo returns how far the reader has read.
-func (n *reader) readUpTo() uint64 {
-	if n.tail {
-		return max(n.scanned, n.lead.position)
-	}
-	return n.scanned
 }
 
 // done reports whether a replay has come to its end. A redelivery stays, to remember what it has covered.
 func (n *reader) done() bool {
-	return n.until != 0 && n.scanned >= n.until && len(n.open) == 0 && n.redelivery == nil && !n.leases.pending() && !n.hasUnrecordedGaps()
+	return n.until != 0 && n.Scanned >= n.until && len(n.Open) == 0 && n.redelivery == nil && !n.leases.pending() && !n.hasUnrecordedGaps()
 }
 
 // state returns the reader's whole state.
-func (n *reader) state() consumer.State { return n.stateOf(maps.Keys(n.open)) }
+func (n *reader) state() consumer.State { return n.describe(n.Snapshot()) }
 
-// stateOf returns a state that lists only some events.
-func (n *reader) stateOf(positions iter.Seq[uint64]) consumer.State {
-	s := consumer.State{Floor: n.readUpTo(), Until: n.until}
-	if n.leases != nil {
+// beginSave returns what the next entry replicates.
+func (n *reader) beginSave() consumer.State {
+	s := n.leases
+	if s == nil {
+		return n.state()
+	}
+	s.saving, s.commit = s.commit, nil
+	return n.describe(n.Changes(len(s.gaps) + len(s.told)))
+}
+
+// describe adds to a state what is not about single events.
+func (n *reader) describe(s consumer.State) consumer.State {
+	if s.Until = n.until; n.leases != nil {
 		s.Gaps = slices.Concat(n.leases.told, n.leases.gaps)
 	} else {
 		s.Hold, s.Failing = n.endpoint.hold, n.endpoint.failing
@@ -271,18 +181,18 @@ func (n *reader) stateOf(positions iter.Seq[uint64]) consumer.State {
 	if n.redelivery != nil {
 		s.Redelivery = n.redelivery.progress
 	}
-	for _, position := range slices.Sorted(positions) {
-		o := consumer.OpenEvent{Position: position, Finished: true}
-		if it := n.open[position]; it != nil {
-			o = consumer.OpenEvent{Position: position, Attempts: uint64(it.attempts), Tries: uint64(it.tries)}
-			if it.attempts > 0 || n.leases != nil {
-				o.First, o.Next = it.first, it.next
-			}
-			if it.stream {
-				o.Topic = it.topic
-			}
-		}
-		s.Open = append(s.Open, o)
-	}
 	return s
+}
+
+// limitReached says why a partition's new events wait, and returns "" if they do not.
+func limitReached(info broker.ConsumerInfo) string {
+	switch {
+	case info.Leased >= progress.MaxLeases:
+		return fmt.Sprintf("new events wait: a partition has reached its limit of %d leases", progress.MaxLeases)
+	case info.Leased+info.Retrying >= consumer.MaxOpenEvents:
+		return fmt.Sprintf("new events wait: a partition has reached its limit of %d events that await a retry or are in progress", consumer.MaxOpenEvents)
+	case info.Retrying > progress.ManyFailures, info.Leased+info.Retrying >= progress.OpenForAll:
+		return fmt.Sprintf("%d events of a partition await a retry, so newer events of their topics may wait; other topics continue", info.Retrying)
+	}
+	return ""
 }

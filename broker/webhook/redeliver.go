@@ -117,12 +117,12 @@ func (d *Dispatcher) extendRedelivery(l *leadership, id string, remaining bool, 
 	}
 	r.requests++
 	clear(r.seen)
-	n.scanned, n.until = r.progress.Floor(), end
-	for _, it := range slices.Clone(n.waiting) {
-		if it.position > after && n.leases != nil {
-			n.restart(it)
-		} else if it.position > after {
-			it.attempts, it.first, it.next = 0, 0, 1
+	n.Scanned, n.until = r.progress.Floor(), end
+	for _, it := range slices.Clone(n.Waiting) {
+		if it.Position > after && n.leases != nil {
+			n.Restart(it)
+		} else if it.Position > after {
+			it.Attempts, it.First, it.Next = 0, 0, 1
 		}
 	}
 	e.breaker.probeAt = time.Time{} // the caller expects the endpoint to work again

@@ -29,18 +29,18 @@ type letter struct {
 // startRedelivering turns a new reader into one of dead letters. Untried events wait until their order is known.
 func (n *reader) startRedelivering(progress consumer.Redelivery) {
 	n.redelivery = &redelivery{
-		progress: progress, unread: slices.Sorted(maps.Keys(n.open)),
+		progress: progress, unread: slices.Sorted(maps.Keys(n.Open)),
 		seen: map[string]bool{}, last: map[string]*item{}, behind: map[*item]*item{},
 	}
-	for _, it := range n.open {
-		it.topic = deadTopicOf(n.endpoint.hook)
+	for _, it := range n.Open {
+		it.Topic = deadTopicOf(n.endpoint.hook)
 	}
-	n.ready = slices.DeleteFunc(n.ready, func(it *item) bool { return it.tries == 0 })
+	n.Ready = slices.DeleteFunc(n.Ready, func(it *item) bool { return it.Tries == 0 })
 }
 
 // readLetters is readOn for a redelivery. d.mu is held.
 func (d *Dispatcher) readLetters(n *reader) {
-	r, room := n.redelivery, min(redeliveryAhead-len(n.ready), consumer.MaxOpenEvents-len(n.open))
+	r, room := n.redelivery, min(redeliveryAhead-len(n.Ready), consumer.MaxOpenEvents-len(n.Open))
 	switch {
 	case n.pulling || n.ended || !n.lead.open():
 	case len(r.unread) > 0:
@@ -50,7 +50,7 @@ func (d *Dispatcher) readLetters(n *reader) {
 			d.admitLetters(n, positions, func(list []letter) {
 				r.unread = nil
 				for _, l := range list {
-					if it := n.open[l.position]; it != nil {
+					if it := n.Open[l.position]; it != nil {
 						r.admit(n, it, l)
 					}
 				}
@@ -60,7 +60,7 @@ func (d *Dispatcher) readLetters(n *reader) {
 		n.pulling = true
 		topic, span, requests := deadTopicOf(n.endpoint.hook), r.progress.Pending[0], r.requests
 		d.spawn(func() { d.readSpan(n, topic, span, room, requests) })
-	case len(r.progress.Pending) == 0 && len(n.open) == 0 && len(r.seen) > 0:
+	case len(r.progress.Pending) == 0 && len(n.Open) == 0 && len(r.seen) > 0:
 		r.seen, r.last = map[string]bool{}, map[string]*item{}
 	}
 }
@@ -79,14 +79,13 @@ func (d *Dispatcher) readSpan(n *reader, topic string, span consumer.Span, limit
 			return
 		}
 		for _, l := range list {
-			if n.open[l.position] == nil && !r.seen[l.id] {
-				n.open[l.position] = &item{position: l.position, topic: topic}
-				n.touch(n.open[l.position])
-				r.admit(n, n.open[l.position], l)
+			if n.Open[l.position] == nil && !r.seen[l.id] {
+				n.Add(&item{Position: l.position, Topic: topic}, false)
+				r.admit(n, n.Open[l.position], l)
 			}
 		}
 		r.progress = r.progress.Read(reached)
-		n.scanned = r.progress.Floor()
+		n.Scanned = r.progress.Floor()
 		n.markChanged()
 		n.lead.changed(0, 0)
 		d.noteGaps(n, gaps)
@@ -117,25 +116,25 @@ func (d *Dispatcher) admitLetters(n *reader, positions []uint64, admit func([]le
 func (r *redelivery) admit(n *reader, it *item, l letter) {
 	if len(r.seen) >= maxRemembered {
 		clear(r.seen)
-		maps.DeleteFunc(r.last, func(_ string, it *item) bool { return n.open[it.position] != it })
+		maps.DeleteFunc(r.last, func(_ string, it *item) bool { return n.Open[it.Position] != it })
 	}
 	before := r.last[l.topic]
 	if l.id != "" {
 		r.seen[l.id], r.last[l.topic] = true, it
 	}
 	switch {
-	case it.tries > 0, it.first != 0: // it is queued or leased
-	case before != nil && n.open[before.position] == before && n.endpoint.hook.Spec.Ordering == orderingOrdered:
+	case it.Tries > 0, it.First != 0: // it is queued or leased
+	case before != nil && n.Open[before.Position] == before && n.endpoint.hook.Spec.Ordering == orderingOrdered:
 		r.behind[before] = it
 	default:
-		n.ready = append(n.ready, it)
+		n.Ready = append(n.Ready, it)
 	}
 }
 
 // release queues the dead letter that has waited for a finished one. r may be nil.
 func (r *redelivery) release(n *reader, finished *item) {
 	if r != nil && r.behind[finished] != nil {
-		n.ready = append(n.ready, r.behind[finished])
+		n.Ready = append(n.Ready, r.behind[finished])
 		delete(r.behind, finished)
 	}
 }

@@ -72,10 +72,9 @@ func (d *Dispatcher) replaceReader(old *reader, c consumer.Consumer) {
 	for _, at := range removed {
 		l.expirer.queue(n, at)
 	}
-	for position, it := range n.open {
-		if before := old.open[position]; before != nil && it.tries > 0 {
-			it.worker, it.lastError, it.backoff, it.expiries = before.worker, before.lastError, before.backoff, before.expiries
-			it.since, it.overdue = before.since, before.overdue
+	for position, it := range n.Open {
+		if before := old.Open[position]; before != nil && it.Tries > 0 {
+			it.History = before.History
 		}
 	}
 	n.markChanged()

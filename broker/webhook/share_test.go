@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/internal/progress"
 	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -147,7 +148,7 @@ func TestASuccessfulProbeEndsBackoffsButNoDelay(t *testing.T) {
 		}
 		w.nackAll(-1) // the backoff is now about 54 s
 		for probe := range 4 {
-			got := w.pullFrom(w.edge, 100, 2*probePeriod)
+			got := w.pullFrom(w.edge, 100, 2*progress.ProbePeriod)
 			if len(got.Events) != 1 || got.Events[0].Attempt > 5 {
 				t.Fatalf("got %d events, want one probe: %+v", len(got.Events), got.Events[:min(len(got.Events), 1)])
 			}
@@ -160,7 +161,7 @@ func TestASuccessfulProbeEndsBackoffsButNoDelay(t *testing.T) {
 				t.Fatalf("got %d attempts of position %d, want the probes not to count", o.Attempts, o.Position)
 			}
 		}
-		w.ack(receiptsOf(w.pullFrom(w.edge, 100, 2*probePeriod))...)
+		w.ack(receiptsOf(w.pullFrom(w.edge, 100, 2*progress.ProbePeriod))...)
 		if got := w.ackAll(); got != 1500-10-1 {
 			t.Errorf("got %d events after the probe's success, want all but it and the 10 delayed ones", got)
 		}

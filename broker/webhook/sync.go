@@ -161,7 +161,7 @@ func (d *Dispatcher) syncReader(l *leadership, e *endpoint, id string) {
 	c, exists := d.broker.Partition(l.partition).Consumer(id)
 	n := l.readers[id]
 	if n != nil && exists && n.epoch >= c.Epoch { // the reader is ahead until its rewind is stored
-		n.ordered, n.scan = e.hook.Spec.Ordering == orderingOrdered, nil
+		n.Ordered, n.scan = e.hook.Spec.Ordering == orderingOrdered, nil
 		l.matcher.add(n)
 		l.version++
 		return
@@ -191,17 +191,12 @@ func (d *Dispatcher) addReader(l *leadership, e *endpoint, c consumer.Consumer) 
 func (d *Dispatcher) startReader(l *leadership, e *endpoint, c consumer.Consumer) *reader {
 	now := d.now()
 	n := newReader(e, l, c, e.hook.Spec.Ordering == orderingOrdered, now)
-	for _, it := range n.open {
-		if it.attempts > 0 {
-			n.noteFailed(it)
-		}
-	}
 	e.hold = max(e.hold, min(c.State.Hold, now.Add(maxRetryAfter).UnixMilli()))
 	if e.hold > c.State.Hold {
 		n.markChanged() // so that this partition's next leader knows, too
 		l.changed(0, 0)
 	}
-	if e.failing == 0 && (e.lastGood.IsZero() || len(n.open) > 0 && c.State.Failing > e.lastGood.UnixMilli()) {
+	if e.failing == 0 && (e.lastGood.IsZero() || len(n.Open) > 0 && c.State.Failing > e.lastGood.UnixMilli()) {
 		e.failing = c.State.Failing
 	}
 	l.readers[c.ID] = n
@@ -237,8 +232,8 @@ func (d *Dispatcher) load(l *leadership) {
 			continue // there is no such webhook, or this node does not know it yet: then syncReader adds it
 		}
 		n := d.startReader(l, e, c)
-		if n.tail = n.until == 0; n.tail {
-			l.position = min(l.position, n.scanned)
+		if n.Tail = n.until == 0; n.Tail {
+			l.position = min(l.position, n.Scanned)
 		}
 		d.readOn(n)
 		d.enqueue(e)

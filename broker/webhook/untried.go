@@ -9,7 +9,7 @@ import (
 // hasUntried reports whether an event waits for its first request.
 func (e *endpoint) hasUntried() bool {
 	return slices.ContainsFunc(e.readers, func(n *reader) bool {
-		return n.sendable() && slices.ContainsFunc(n.ready, func(it *item) bool { return it.tries == 0 })
+		return n.sendable() && slices.ContainsFunc(n.Ready, func(it *item) bool { return it.Tries == 0 })
 	})
 }
 
@@ -39,15 +39,15 @@ func (n *reader) leastSuspect(byTopic bool) (best candidate) {
 	}
 	failing := map[string]bool{}
 	if byTopic {
-		for _, it := range n.open {
-			if it.tries > 0 {
-				failing[it.topic] = true
+		for _, it := range n.Open {
+			if it.Tries > 0 {
+				failing[it.Topic] = true
 			}
 		}
 	}
-	for _, it := range n.ready {
-		suspect := failing[it.topic]
-		if it.tries == 0 && (best.item == nil || best.suspect && !suspect || best.suspect == suspect && it.position > best.item.position) {
+	for _, it := range n.Ready {
+		suspect := failing[it.Topic]
+		if it.Tries == 0 && (best.item == nil || best.suspect && !suspect || best.suspect == suspect && it.Position > best.item.Position) {
 			best = candidate{n, it, suspect}
 		}
 	}
@@ -55,5 +55,5 @@ func (n *reader) leastSuspect(byTopic bool) (best candidate) {
 }
 
 func (c candidate) time() int64 {
-	return broker.ExpiryOf(c.reader.lead.expirer.partition()).TimeOf(c.item.position)
+	return broker.ExpiryOf(c.reader.lead.expirer.partition()).TimeOf(c.item.Position)
 }

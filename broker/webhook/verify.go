@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/progress"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -43,7 +44,7 @@ func (d *Dispatcher) verifyDue() {
 		if v.tries++; v.tries == 1 {
 			v.began = now
 		}
-		v.next = now.Add(jitter(min(delay(v.tries), maxVerifyDelay)))
+		v.next = now.Add(jitter(min(progress.Backoff(v.tries), maxVerifyDelay)))
 		d.spawn(v.verify)
 	}
 }
