@@ -59,15 +59,22 @@ func (c Consumers) Retry(ctx context.Context, name string, q protocol.ConsumerRe
 	return done, err
 }
 
-// diagnose says why a consumer's old events are unfinished: nobody pulls them, or a job hangs or fails.
+// diagnose adds what only the leaders know to a consumer's description. It takes the excluded events out of the lag, and
+// returns why old events are unfinished: nobody pulls them, or a job hangs or fails.
 func (c Consumers) diagnose(ctx context.Context, w *catalog.Webhook, v *protocol.Consumer) string {
-	if v.Lag.OldestMS < unpulledAfter.Milliseconds() {
+	old := v.Lag.OldestMS >= unpulledAfter.Milliseconds()
+	if !old && (len(v.Types) == 0 || v.Lag.Events == 0) {
 		return ""
 	}
+	var excluded uint64
 	var stuck stuckJobs
 	var pulled, leasable bool
 	for _, r := range c.d.askAll(ctx, question{ID: w.ID}) {
 		stuck, pulled, leasable = stuck.or(r.Stuck), pulled || r.Pulled || r.silent, leasable || r.Leasable
+		excluded += r.Excluded
+	}
+	if v.Lag.Events = max(v.Lag.Events-min(v.Lag.Events, excluded), uint64(v.Leased)); !old {
+		return ""
 	}
 	unpulled := ""
 	if v.Leased == 0 && leasable && !pulled {

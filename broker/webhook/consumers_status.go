@@ -168,7 +168,7 @@ func (c Consumers) Figures() map[string]ConsumerFigures {
 			measured = append(measured, n.lead.backlogs.byID[n.id])
 		}
 		lag := lagOf(measured, now)
-		f.Backlog, f.Oldest = lag.Events, time.Duration(lag.OldestMS)*time.Millisecond
+		f.Backlog, f.Oldest = lag.Events-min(lag.Events, e.excludedEvents()), time.Duration(lag.OldestMS)*time.Millisecond
 		all[w.Pull.Name] = f
 	}
 	return all
@@ -189,9 +189,16 @@ func (l *leadership) measure(now time.Time) {
 		return
 	}
 	behind := map[*catalog.Webhook]bool{}
+	var counts []func(context.Context)
 	clear(b.hung)
 	for _, n := range l.readers {
-		if w := n.endpoint.hook; n.leases != nil && (!n.Tail && n.redelivery == nil || len(n.Open) > 0) {
+		if !n.Leasing {
+			continue
+		}
+		if count := n.planExcluded(); count != nil {
+			counts = append(counts, count)
+		}
+		if w := n.endpoint.hook; !n.Tail && n.redelivery == nil || len(n.Open) > 0 {
 			behind[w], b.hung[w.ID] = true, cmp.Or(b.hung[w.ID], n.stuck(l.d.now().UnixMilli()).Hung)
 		}
 	}
@@ -200,6 +207,9 @@ func (l *leadership) measure(now time.Time) {
 		return
 	}
 	l.d.spawn(func() {
+		for _, count := range counts {
+			count(l.ctx)
+		}
 		found := map[string]broker.ConsumerInfo{}
 		for w := range behind {
 			q := inspection(w)
@@ -218,7 +228,7 @@ func (s *ConsumerStats) add(e *endpoint, waiting int) {
 	for _, n := range e.readers {
 		s.Leases += n.Held
 		info := n.lead.backlogs.byID[n.id]
-		s.Lag += int(info.Events)
+		s.Lag += int(info.Events - min(info.Events, n.excludedEvents()))
 		risk, limit = risk || info.Risk != "", limit || limitReached(info) != ""
 	}
 	s.WaitingPulls += waiting

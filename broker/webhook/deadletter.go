@@ -19,6 +19,7 @@ const (
 	reasonAttempts = "max_attempts reached"
 	reasonAge      = "max_age reached"
 	reasonExpiring = "about to expire under the topic's retention policy"
+	reasonCrowding = "it kept failing while later events succeeded, and its topic was nearly full"
 	reasonRemoved  = "expired under the topic's retention policy"
 )
 

@@ -50,6 +50,7 @@ func (x *expirer) startIfDue(now time.Time) {
 		return
 	}
 	x.next = now.Add(expiryPeriod)
+	x.lead.startRelief()
 	if tasks := x.plan(); len(tasks) > 0 {
 		x.running = true
 		x.d.spawn(func() { x.run(tasks) })

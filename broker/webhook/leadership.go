@@ -35,6 +35,7 @@ type leadership struct {
 	backlogs backlogs
 
 	gapEvents gapEvents
+	relieving bool // see startRelief
 
 	unsaved int
 	dirty   []*reader     // readers whose state has changed
@@ -331,7 +332,7 @@ func (l *leadership) saved(list []consumer.Consumer, readers []*reader, counts [
 		default:
 			n.saved(nil)
 			n.unsaved -= counts[i]
-			n.floor = list[i].State.Floor
+			n.floor, n.relieved = list[i].State.Floor, 0
 			if !n.ended {
 				n.ResumeTopics()
 			}

@@ -20,6 +20,7 @@ const (
 	hungAfter       = time.Minute           // and at least this long
 	failingAttempts = 3                     // after which an event is reported as failing
 	maxWarnings     = 5                     // consumers that a node names in the cluster's health
+	maxTypedRecords = 100_000               // that one measurement of a backlog reads for their types
 	maxMeasured     = 1000                  // consumers with metrics of their own
 	measurePeriod   = 2 * time.Second       // between updates of the metrics of backlogs
 )

@@ -184,6 +184,9 @@ func (t *taking) read(n *reader, items []*item) (list []fetched, err error) {
 func (t *taking) handOver(n *reader, it *item, c fetched, now time.Time) {
 	switch {
 	case c.envelope == nil:
+		if n.excluded != nil && c.record != nil {
+			n.excluded.finished++
+		}
 		n.Salvage(it)
 		t.d.finishItem(n, it, c.record)
 	case t.filtering:

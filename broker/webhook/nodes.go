@@ -36,7 +36,8 @@ type reply struct {
 	Pulled   bool `json:"pulled,omitempty"`   // see pullQueue.pulledLately
 	Failed   int  `json:"failed,omitempty"`   // the most open events that have failed in one partition
 
-	Stuck stuckJobs `json:"stuck,omitzero"`
+	Stuck    stuckJobs `json:"stuck,omitzero"`
+	Excluded uint64    `json:"excluded,omitempty"` // unfinished events that a consumer's types exclude
 
 	Redelivering bool `json:"redelivering,omitempty"` // the node has replicated the request
 
@@ -76,7 +77,7 @@ func (d *Dispatcher) answer(q question) (r reply) {
 	}
 	r.LastError, r.Failing, r.Hold, r.Stats = e.lastError, e.failing, e.hold, e.stats
 	if e.pull != nil {
-		r.Leasable, r.Pulled = e.hasLeasable(), d.pulledLately(e)
+		r.Leasable, r.Pulled, r.Excluded = e.hasLeasable(), d.pulledLately(e), e.excludedEvents()
 	}
 	for _, n := range e.readers {
 		r.Failed = max(r.Failed, n.Failed())

@@ -37,6 +37,8 @@ type reader struct {
 	scan       *ageScan         // nil until the reader has had a backlog
 	removed    []broker.Place   // undelivered events that retention removed, and that await their dead letter
 	removedFor string           // the owner for whom they are counted
+	relieved   uint64           // the partition's position at the last startRelief; 0 after a change
+	excluded   *excluded        // nil unless a consumer with types has a backlog
 
 	inFlight int
 	unsaved  int // events that are done with, which is not replicated yet

@@ -2,6 +2,7 @@ package progress
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -178,6 +179,12 @@ func (r *Reader) FinishedUpTo() uint64 {
 func (r *Reader) Owes(position uint64, topic string) bool {
 	head := r.Streams[topic]
 	return position > r.ReadUpTo() || r.Open[position] != nil || head != nil && head.Position < position
+}
+
+// Debt returns a function that is [Reader.Owes] as of now. It is independent of the reader.
+func (r *Reader) Debt() func(position uint64, topic string) bool {
+	then := &Reader{Scanned: r.ReadUpTo(), Open: maps.Clone(r.Open), Streams: maps.Clone(r.Streams)}
+	return then.Owes // which reads only the positions of items, and those never change
 }
 
 // TopicOf returns an event's topic, which the replicated state has only for streams.
