@@ -234,6 +234,7 @@ func (g *generator) withConsumers() []func() {
 		{5, g.removal(g.consumer)},
 		{2, g.removal(func() { g.add("delete-consumer", g.pick("c1", "c2")) })},
 		{4, g.drainBacklog},
+		{4, g.expireFailing},
 		{3, func() { g.add("compare") }},
 	} {
 		deck = append(deck, slices.Repeat([]func(){c.draw}, c.weight)...)
@@ -262,4 +263,21 @@ func (g *generator) drainBacklog() {
 	g.add("work c1")
 	g.add("work c2")
 	g.removal(func() { g.add("publish", topic) })()
+}
+
+// expireFailing lets the one event expire that holds back finished ones. Only the leader has removed it by the next publish.
+func (g *generator) expireFailing() {
+	if topic := g.topic(); !g.idle {
+		g.add("consumer c1", topic)
+		g.add("policy", topic, "max-events=9 when-full=reject max-age=2s")
+		g.add("publish", topic)
+		g.add("age 1500ms")
+		g.add("publish", topic, "x4")
+		g.add("work c1 failing=" + topic)
+		g.add("policy", topic, "max-events=2 when-full=reject max-age=2s")
+		g.add("age 1s")
+		g.add("publish", g.topic())
+		g.removal(func() { g.add("publish", topic) })()
+		g.maybe(2, "compare")
+	}
 }

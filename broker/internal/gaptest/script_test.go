@@ -109,7 +109,7 @@ func parse(words []string) (a arguments) {
 	for _, word := range words {
 		if strings.Contains(word, "=") {
 			a.options = append(a.options, word)
-		} else if n, err := strconv.Atoi(word[1:]); word[0] == 'x' && err == nil {
+		} else if n, err := strconv.Atoi(word[1:]); word[0] == 'x' && err == nil && len(a.words) > 0 {
 			a.words = append(a.words, slices.Repeat(a.words[len(a.words)-1:], n-1)...)
 		} else if m := rangePattern.FindStringSubmatch(word); m != nil {
 			from, to := number(m[1]), number(m[2])
