@@ -95,7 +95,7 @@ const wrong = new Client({ url, fetch: async () => new Response("", { status: 40
 await assert.rejects(first(wrong.subscribe("a", { via: "sse" })), { code: "http_404", temporary: false });
 
 const log = [], realTimeout = setTimeout;
-globalThis.setTimeout = (f, ms) => (ms === 20000 ? realTimeout(() => { log.push("wait"); f(); }) : realTimeout(f, ms));
+globalThis.setTimeout = (f, ms, ...args) => (ms >= 20000 && ms < 20500 ? realTimeout(() => { log.push("wait"); f(); }) : realTimeout(f, ms, ...args));
 const limited = new Client({ url, fetch: async (...args) => (log.push("request") > 1 ? fetch(...args) : new Response("", { status: 429, headers: { "Retry-After": "20" } })) });
 for (const use of [() => limited.publish("a", 1), () => first(limited.subscribe("a", { via: "sse", after: -1 }))]) {
   await use();

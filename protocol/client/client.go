@@ -35,6 +35,10 @@ type Options struct {
 	MaxWait        time.Duration // how long a publish is tried; 0 means 30 s
 	ConnectTimeout time.Duration // gives up if no server has ever answered for so long; 0 means to go on trying
 
+	// OnBacklogFull is called, from any goroutine, each time that a full topic refuses a publish. false ends the
+	// publish with that error. nil means that it is retried until MaxWait has passed.
+	OnBacklogFull func(err error) (retry bool)
+
 	// Deprecated: Use ConnectTimeout.
 	Search time.Duration
 }
@@ -56,6 +60,8 @@ type shared struct {
 	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 	reached atomic.Bool  // a server has answered
 	current atomic.Int64 // index of the server in use, modulo their number
+
+	sequences sequences
 }
 
 // New returns a client. It connects when it is used, through the proxy that HTTP_PROXY,
@@ -151,13 +157,33 @@ func (c *Client) pause(failures int) time.Duration {
 	return jitter(min(d, longestPause))
 }
 
-// backoff returns the wait before the next attempt. A proxy's Retry-After applies at once
-// to a rate limit, and to an outage only when every server has been tried.
+// backoff returns the wait before the next attempt.
 func (c *Client) backoff(failures int, err error) time.Duration {
+	return max(c.pause(failures), c.askedWait(failures, err))
+}
+
+// askedWait returns the wait that a refusal asks for. A proxy's Retry-After applies at once
+// to a rate limit, and to an outage only when every server has been tried.
+func (c *Client) askedWait(failures int, err error) time.Duration {
 	if f, ok := errors.AsType[*foreignAnswer](err); ok && (f.status == http.StatusTooManyRequests || failures%len(c.servers) == 0) {
-		return max(c.pause(failures), f.retryAfter)
+		return f.retryAfter
 	}
-	return max(c.pause(failures), retryAfter(err))
+	return retryAfter(err)
+}
+
+// reconnectPause returns the wait of a subscription whose connections have failed for some time. It is random and
+// at most that long, so the clients of a lost node spread out as fast as the others turn them away, whether by
+// refusals or by timeouts, and a short outage stays short.
+func (c *Client) reconnectPause(away time.Duration, failures int, err error) time.Duration {
+	if c.options.ConnectTimeout > 0 && !c.reached.Load() { // a long pause would overrun that limit
+		return c.backoff(failures, err)
+	}
+	return c.askedWait(failures, err) + rand.N(min(max(away, firstReconnect), longestReconnect))
+}
+
+// waitsForRoom reports whether a publish that a full topic has refused is retried.
+func (c *Client) waitsForRoom(err error) bool {
+	return c.options.OnBacklogFull == nil || c.options.OnBacklogFull(err)
 }
 
 // silence returns how long a server may be silent before its connection is dead.

@@ -191,7 +191,9 @@ func (s *Subscription) failed(ctx context.Context, err error) error {
 		sleep(ctx, d.after)
 		return nil
 	}
-	s.failures++
+	if s.failures++; s.failures == 1 {
+		s.lostAt = time.Now()
+	}
 	if s.isBlocked(err) {
 		// The transport may not get through. A plain request tells.
 		page, pageErr := s.readPage(ctx, 0)
@@ -216,7 +218,7 @@ func (s *Subscription) failed(ctx context.Context, err error) error {
 	if s.options.OnDisconnect != nil {
 		s.options.OnDisconnect(err)
 	}
-	sleep(ctx, s.client.backoff(s.failures, err))
+	sleep(ctx, s.client.reconnectPause(time.Since(s.lostAt), s.failures, err))
 	return nil
 }
 

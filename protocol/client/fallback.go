@@ -18,7 +18,8 @@ func (s *Subscription) isBlocked(err error) bool {
 	if f, ok := errors.AsType[*foreignAnswer](err); ok && f.retryAfter > 0 {
 		return false
 	}
-	if protocol.CodeOf(err) == protocol.Disconnected {
+	switch protocol.CodeOf(err) {
+	case protocol.Disconnected, protocol.Overloaded: // pushd itself has responded
 		return false
 	}
 	return s.options.Transport == "" && !s.works && !errors.Is(err, ErrEnded) && (final(err) || s.failures%len(s.client.servers) == 0)
@@ -43,9 +44,10 @@ func (s *Subscription) descend() {
 	}
 }
 
-// climb tries better transports until the best one works, or ctx ends.
+// climb tries better transports until the best one works, or ctx ends. An overloaded
+// cluster makes many clients fall back together, so their pauses have jitter.
 func (s *Subscription) climb(ctx context.Context) {
-	for pause := 2 * s.client.options.PingInterval; sleep(ctx, pause); pause = min(2*pause, longestClimb) {
+	for pause := 2 * s.client.options.PingInterval; sleep(ctx, jitter(2*pause)); pause = min(2*pause, longestClimb) {
 		s.mu.Lock()
 		level := slices.Index(transports, s.transport)
 		s.mu.Unlock()

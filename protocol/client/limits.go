@@ -31,6 +31,9 @@ const (
 	longestDrain      = 10 * time.Second       // that a draining server may ask for
 	longestClimb      = 10 * time.Minute       // between tries of better transports
 
+	firstReconnect   = 500 * time.Millisecond // over which subscriptions spread their first reconnect
+	longestReconnect = 10 * time.Second       // and later ones
+
 	pullGrace = 200 * time.Millisecond // for a worker's last pull to return
 
 	dialTimeout   = 2 * time.Second

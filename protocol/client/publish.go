@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -48,11 +49,20 @@ func (c *Client) PublishEvent(ctx context.Context, event Event, o PublishOptions
 	header := o.header(event.ContentType)
 	setIfPlain(header, "Pushd-Event-Id", event.ID)
 	setIfPlain(header, "Pushd-Event-Type", event.Type)
-	body, err := c.retry(ctx, request{
-		method: http.MethodPost, path: path, header: header, body: event.Data, once: o.Ack == protocol.AckNone,
-	})
-	if err == nil {
-		err = parse(body, &result)
+	c = c.pinned()
+	send := func() error {
+		body, err := c.retry(ctx, request{
+			method: http.MethodPost, path: path, header: header, body: event.Data, once: o.Ack == protocol.AckNone,
+		})
+		if err != nil {
+			return err
+		}
+		return parse(body, &result)
+	}
+	if o.Producer == nil {
+		err = send()
+	} else {
+		err = c.sequences.inOrder(ctx, event.Topic, *o.Producer, send)
 	}
 	return result, err
 }
@@ -84,7 +94,9 @@ func (o PublishOptions) header(contentType string) http.Header {
 }
 
 // PublishBatch stores events in their order, each once, and returns where. If it
-// fails, the results are those of the events before the one that failed.
+// fails, the results are those of the events before the one that failed. A full
+// topic therefore delays the later events of all topics; [Options].MaxWait starts
+// again whenever it has taken some.
 func (c *Client) PublishBatch(ctx context.Context, events []Event) ([]protocol.Published, error) {
 	// The order stands on two promises of the server: it stores the events of a
 	// request in their order, and after one that failed no later one of the same
@@ -92,8 +104,6 @@ func (c *Client) PublishBatch(ctx context.Context, events []Event) ([]protocol.P
 	// a time, and after a failure everything from the first event that failed is sent
 	// again. A request that was given up does no harm if it is still served: whoever
 	// stores an event first has stored all before it.
-	ctx, cancel := context.WithTimeout(ctx, c.options.MaxWait)
-	defer cancel()
 	lines := make([][]byte, len(events))
 	for i, event := range events {
 		if err := event.checkUnconditional(protocol.AckQuorum); err != nil {
@@ -104,8 +114,32 @@ func (c *Client) PublishBatch(ctx context.Context, events []Event) ([]protocol.P
 	return c.pinned().publishAll(ctx, lines)
 }
 
-// publishAll sends lines in as many requests as the limits and failures require.
+// publishAll sends lines at the pace at which their topics take them.
 func (c *Client) publishAll(ctx context.Context, lines [][]byte) ([]protocol.Published, error) {
+	deadline := time.Now().Add(c.options.MaxWait)
+	results, err := c.publishUntilFull(ctx, deadline, lines)
+	for stored := results; isFull(err); results = append(results, stored...) {
+		if len(stored) > 0 {
+			deadline = time.Now().Add(c.options.MaxWait)
+		}
+		if !c.awaitRoom(ctx, deadline, err) {
+			break
+		}
+		stored, err = c.publishUntilFull(ctx, deadline, lines[len(results):])
+	}
+	return results, err
+}
+
+// awaitRoom waits as long as a full topic has asked for. It returns false if no attempt is to follow.
+func (c *Client) awaitRoom(ctx context.Context, deadline time.Time, err error) bool {
+	wait := retryAfter(err)
+	return c.waitsForRoom(err) && wait < time.Until(deadline) && sleep(ctx, wait)
+}
+
+// publishUntilFull sends lines in as many requests as the limits and failures require.
+func (c *Client) publishUntilFull(ctx context.Context, deadline time.Time, lines [][]byte) ([]protocol.Published, error) {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
 	results := make([]protocol.Published, 0, len(lines))
 	most, renewed := len(lines), false
 	for failures := 0; len(results) < len(lines); {
@@ -116,6 +150,8 @@ func (c *Client) publishAll(ctx context.Context, lines [][]byte) ([]protocol.Pub
 		switch {
 		case err == nil:
 			failures = 0
+		case isFull(err):
+			return results, err
 		case stored == nil && n > 1 && tooLarge(err): // for the token's rate limit, or for a proxy
 			most = n / 2
 		case !renewed && c.tokens().renew(ctx, token, err):

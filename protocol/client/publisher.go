@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"sync"
 	"time"
@@ -18,11 +19,12 @@ import (
 // It keeps no order among events that are published at the same time: one may be
 // refused while the next is stored. See [Writer] for that.
 type Publisher struct {
-	client *Client
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	ready  chan struct{} // capacity 1: something is queued
-	slots  chan struct{} // one for each publish under way
+	client  *Client
+	cancel  context.CancelFunc
+	stopped <-chan struct{} // closed by cancel
+	wg      sync.WaitGroup
+	ready   chan struct{} // capacity 1: something is queued
+	slots   chan struct{} // one for each publish under way
 
 	refreshed time.Time // when a connection was last replaced for a new token; owned by run
 
@@ -54,25 +56,44 @@ type outcome struct {
 // Publisher starts a publisher. It connects when it is used. Close it.
 func (c *Client) Publisher() *Publisher {
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &Publisher{client: c.pinned(), cancel: cancel, ready: make(chan struct{}, 1), slots: make(chan struct{}, window), waiting: map[uint64]*publish{}}
+	p := &Publisher{client: c.pinned(), cancel: cancel, stopped: ctx.Done(), ready: make(chan struct{}, 1), slots: make(chan struct{}, window), waiting: map[uint64]*publish{}}
 	p.wg.Go(func() { p.run(ctx) })
 	p.wg.Go(func() { p.sweep(ctx) })
 	return p
 }
 
 // Publish stores an event and returns where. Many goroutines should call it. It
-// tries until ctx or [Options].MaxWait ends.
+// tries until ctx or [Options].MaxWait ends. Events that wait for a full topic delay no others.
 func (p *Publisher) Publish(ctx context.Context, event Event) (protocol.Published, error) {
 	if err := event.checkUnconditional(protocol.AckNone); err != nil {
 		return protocol.Published{}, err
 	}
+	for began := time.Now(); ; {
+		result, err := p.send(ctx, &event, time.Since(began))
+		wait := retryAfter(err)
+		if !isFull(err) || !p.client.waitsForRoom(err) || time.Since(began)+wait >= p.client.options.MaxWait {
+			return result, err
+		}
+		select {
+		case <-time.After(wait):
+		case <-p.stopped:
+			return result, ErrClosed
+		case <-ctx.Done():
+			return result, fmt.Errorf("%w: %w", ctx.Err(), err)
+		}
+	}
+}
+
+// send holds a slot until the event is stored, has failed, or has found its topic full. spent is the part of
+// [Options].MaxWait that earlier calls have used.
+func (p *Publisher) send(ctx context.Context, event *Event, spent time.Duration) (protocol.Published, error) {
 	select {
 	case p.slots <- struct{}{}:
 		defer func() { <-p.slots }()
 	case <-ctx.Done():
 		return protocol.Published{}, ctx.Err()
 	}
-	f, err := p.queue(&event)
+	f, err := p.queue(event, spent)
 	if err != nil {
 		return protocol.Published{}, err
 	}
@@ -85,14 +106,14 @@ func (p *Publisher) Publish(ctx context.Context, event Event) (protocol.Publishe
 	}
 }
 
-func (p *Publisher) queue(event *Event) (*publish, error) {
+func (p *Publisher) queue(event *Event, spent time.Duration) (*publish, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
 		return nil, ErrClosed
 	}
 	p.last++
-	f := &publish{id: p.last, command: publishCommand(p.last, event), began: time.Now(), pause: firstPause, done: make(chan outcome, 1)}
+	f := &publish{id: p.last, command: publishCommand(p.last, event), began: time.Now().Add(-spent), pause: firstPause, done: make(chan outcome, 1)}
 	p.waiting[f.id] = f
 	p.queued = append(p.queued, f)
 	p.signal()

@@ -195,7 +195,7 @@ func (p *Publisher) take(id uint64) *publish {
 
 // refused ends a publish, or has it sent again after a pause if that may help.
 func (p *Publisher) refused(id uint64, err error) {
-	if final(err) {
+	if final(err) || isFull(err) {
 		p.answer(id, outcome{err: err})
 		return
 	}

@@ -45,7 +45,11 @@ func (c *Client) retry(ctx context.Context, r request) ([]byte, error) {
 		if last == nil || (ctx.Err() == nil || r.method != http.MethodGet && mayHaveActed(err)) && r.saysMore(err, last) {
 			last = err
 		}
-		c.leave(server)
+		if !isFull(err) {
+			c.leave(server)
+		} else if !c.waitsForRoom(err) {
+			return nil, last
+		}
 		failures++
 		if c.gaveUp(started, failures) || !sleep(ctx, c.backoff(failures, err)) {
 			return nil, last
@@ -272,6 +276,9 @@ func final(err error) bool {
 	return ok && !temporary(e.Code.Status()) && e.Code != protocol.Internal && e.Code != protocol.RequestTimeout && e.RetryAfter == 0
 }
 
+// isFull reports whether a topic refused an event because of its backlog. Every server would do the same.
+func isFull(err error) bool { return protocol.CodeOf(err) == protocol.BacklogFull }
+
 // unserved reports whether surely no server has acted on a request that failed.
 func unserved(err error) bool {
 	_, refused := errors.AsType[*protocol.Error](err)
@@ -306,7 +313,7 @@ func retryAfter(err error) time.Duration {
 	}
 	wait := e.RetryAfter + jitter(firstPause)
 	switch e.Code {
-	case protocol.TooManyRequests:
+	case protocol.TooManyRequests, protocol.BacklogFull:
 		return min(wait, longestThrottle)
 	case protocol.Overloaded:
 		return min(wait, longestRetryAfter)

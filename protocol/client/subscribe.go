@@ -29,6 +29,9 @@ func (g *GapError) Error() string {
 	if g.To == 0 { // nobody can know which, as after a recovery of the cluster
 		return fmt.Sprintf("events of %s may be missing (%s)", g.Topic, g.Reason)
 	}
+	if g.FromUnknown {
+		return fmt.Sprintf("events up to %d of %s are gone (%s); the first missed one is unknown", g.To, g.Topic, g.Reason)
+	}
 	return fmt.Sprintf("events %d to %d of %s are gone (%s)", g.From, g.To, g.Topic, g.Reason)
 }
 
@@ -82,7 +85,8 @@ type Subscription struct {
 	cursor   string // everything up to here has been returned
 	pending  []message
 	started  time.Time
-	failures int // since the last connection that worked
+	failures int       // since the last connection that worked
+	lostAt   time.Time // of the first of those failures
 
 	source source // the connection; nil: there is none
 	server string // that source is connected to

@@ -194,7 +194,7 @@ func TestASocketThatHangsIsLeftForTheNextServer(t *testing.T) {
 		for want := uint64(1); want <= 2; want++ {
 			began := time.Now()
 			e, err := s.Next(t.Context())
-			if err != nil || e.Offset != want || time.Since(began) > c.silence()+firstPause {
+			if err != nil || e.Offset != want || time.Since(began) > c.silence()+firstReconnect {
 				t.Fatalf("got %+v, %v after %v, want offset %d", e, err, time.Since(began), want)
 			}
 		}
@@ -242,7 +242,7 @@ func TestAStreamWithoutHeartbeatsIsLeftForTheNextServer(t *testing.T) {
 			began := time.Now()
 			e, err := s.Next(ctx)
 			cancel() // of one Next, not of the stream
-			if err != nil || e.Offset != want || time.Since(began) > c.silence()+firstPause {
+			if err != nil || e.Offset != want || time.Since(began) > c.silence()+firstReconnect {
 				t.Fatalf("got %+v, %v after %v, want offset %d", e, err, time.Since(began), want)
 			}
 			if got := s.Buffered() > 0; got != (want == 1) {
@@ -337,13 +337,13 @@ func TestPublishesThatWereGivenUpAreNotSent(t *testing.T) {
 		}))
 		p := &Publisher{client: c, cancel: func() {}, ready: make(chan struct{}, 1), slots: make(chan struct{}, window), waiting: map[uint64]*publish{}}
 		for range 2 * frameCommands {
-			f, err := p.queue(&Event{Topic: "a"})
+			f, err := p.queue(&Event{Topic: "a"}, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
 			p.take(f.id)
 		}
-		if _, err := p.queue(&Event{Topic: "a", ID: "last"}); err != nil {
+		if _, err := p.queue(&Event{Topic: "a", ID: "last"}, 0); err != nil {
 			t.Fatal(err)
 		}
 		if frame := string(p.frame(nil)); !strings.Contains(frame, `"last"`) || strings.Contains(frame, "\n") {

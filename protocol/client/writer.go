@@ -12,7 +12,8 @@ import (
 // is sent together in the next one, so a lone event is sent at once and a fast
 // stream in large requests.
 //
-// The first event that can't be stored ends a Writer. No later one is stored.
+// The first event that can't be stored ends a Writer. No later one is stored. A full topic
+// delays all that follows, so give independent topics a Writer each.
 type Writer struct {
 	client *Client
 	stored func(protocol.Published)

@@ -26,7 +26,8 @@
  * @typedef {"connecting"|"open"|"closed"} State
  * @typedef {State|"reconnecting"} ConnectionState "reconnecting" from a failure until a subscription is open again
  * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, cursor?: string, duplicate: boolean}} Published
- * @typedef {{topic: string, epoch: number, from: number, to: number, reason: "expired"|"deleted"|"epoch_changed"}} Gap events that are gone
+ * @typedef {{topic: string, epoch: number, from: number, to: number, reason: "expired"|"deleted"|"epoch_changed", from_unknown?: boolean}} Gap events
+ *   that are gone; with from_unknown, the first of them may have been received
  * @typedef {{id: string, info?: any, status?: any, connections?: number, since?: string, nodes?: string[]}} Member
  * @typedef {{topic: string, count: number, members?: Member[], joined?: Member[], updated?: Member[], left?: Member[], next?: string}} Presence
  *
@@ -41,7 +42,7 @@
  * @property {number} [timeoutMs] longest wait for an answer before the client tries again elsewhere; 5000 by default
  * @property {number} [pingMs] longest silence before the client checks a connection; 25000 by default. Event streams can't be
  *   checked, only opened anew, and an idle one is silent for 15000
- * @property {number} [climbMs] first pause before the client tries a better transport again; 30000 by default
+ * @property {number} [climbMs] shortest pause before the client tries a better transport again; 30000 by default
  * @property {boolean} [keepStreams] a hidden tab always keeps its SSE streams and long polls; for HTTP/2
  * @property {typeof fetch} [fetch]
  * @property {any} [WebSocket] a class, such as that of npm's ws, where there is none
@@ -230,7 +231,7 @@ export class Client {
    * Publishes up to 1000 events, of any topics, in one request. There is a result for each, in order: what publish
    * returns, or {error: {code, message}}.
    * @param {({topic: string, data?: any} & Pick<PublishOptions, "id"|"type"|"contentType"|"headers"|"ack">)[]} events
-   * @returns {Promise<(Published | {error: {code: string, message: string}})[]>}
+   * @returns {Promise<(Published | {error: {code: string, message: string, retry_after_ms?: number}})[]>}
    */
   async publishBatch(events) {
     [events] = SIGNATURES.publishBatch(arguments);
@@ -425,9 +426,12 @@ export class Client {
   }
 
   /** @internal The backoff after so many failures: short until each node has been tried. @param {number} failures @param {any} err the last one */
-  pauseMs(failures, err) {
+  pauseMs(failures, err) { return Math.max(this.askedMs(failures, err), backoff(Math.max(1, failures - this.nodes.length + 1))); }
+
+  /** @internal The wait that a refusal asks for. @param {number} failures @param {any} err */
+  askedMs(failures, err) {
     const failover = err.fromProxy && err.status !== 429 && failures % this.nodes.length !== 0; // one proxy's outage says nothing about the next node
-    return Math.max(failover ? 0 : err.retryAfterMs ?? 0, backoff(Math.max(1, failures - this.nodes.length + 1)));
+    return failover ? 0 : err.retryAfterMs ?? 0;
   }
 
   /** @internal A subscription's transport if connections are not scarce. @param {Subscription} sub */
@@ -465,7 +469,7 @@ export class Client {
   /** @internal Tries better transports from time to time. Until one works, subscriptions go on as they are. */
   async climb() {
     for (let pause = this.options.climbMs; this.level > 0; pause = Math.min(2 * pause, LONGEST_CLIMB_MS)) {
-      await sleep(pause, undefined, true);
+      await sleep(pause * (1 + Math.random()), undefined, true); // overload makes many clients descend together
       const [sub] = this.subscriptions;
       if (!sub) this.level = 0; // the next subscription begins anew
       for (let level = 0; level < this.level && !sub.closed; level++) {

@@ -2,7 +2,7 @@ import { Filter } from "./filter.js";
 import { startPosition, warnOnce } from "./input.js";
 import { SIGNATURES } from "./signatures.js";
 import { readPage, readPages, readPushes, readStream } from "./transports.js";
-import { PushdError, backoff, decode, onAbort, query, sleep, temporary } from "./wire.js";
+import { PushdError, decode, onAbort, query, reconnectPause, sleep, temporary } from "./wire.js";
 
 /** @import { Client, Gap, Member, Presence, PushdEvent, State, SubscribeOptions, Transport } from "./pushd.js" */
 /** @import { SharedStream } from "./shared.js" */
@@ -32,6 +32,8 @@ export class Subscription {
   lap = new AbortController(); // ends one connection, or the pause after it
   /** @internal */
   failures = 0; // since the last connection that worked
+  /** @internal */
+  lostAt = 0; // time of the first of them
   /** @internal */
   pauseMs = 0; // before the next connection, as the server asks for
   /** @internal */
@@ -197,7 +199,7 @@ export class Subscription {
         if (!this.lap.signal.aborted) await this.failed(err);
       }
       this.connected = false;
-      await sleep(this.pauseMs || backoff(1), this.lap.signal);
+      await sleep(this.pauseMs || reconnectPause(0), this.lap.signal);
     }
     this.client.subscriptions.delete(this);
     this.change("closed");
@@ -235,6 +237,7 @@ export class Subscription {
     this.lost = temporary(err);
     client.changed();
     if (!DENIALS.includes(err?.code)) client.leave(this.base);
+    if (!this.failures) this.lostAt = Date.now();
     const everywhere = ++this.failures % client.nodes.length === 0;
     let blocked = false;
     const throttled = err?.fromProxy && err.retryAfterMs > 0;
@@ -256,7 +259,7 @@ export class Subscription {
       return this.close();
     }
     if (blocked && !this.options.via && client.descend(this.via)) this.pauseMs = 1;
-    else this.pauseMs = Math.max(this.pauseMs, client.pauseMs(this.failures, err));
+    else this.pauseMs = Math.max(this.pauseMs, client.askedMs(this.failures, err) + reconnectPause(Date.now() - this.lostAt));
   }
 
   /** @internal */

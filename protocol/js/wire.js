@@ -3,7 +3,8 @@
 import { kind, required, signature } from "./arguments.js";
 
 const FIRST_PAUSE_MS = 250;
-const LONGEST_PAUSE_MS = 4000; // with the time limit of a request, a client is back within 10 s
+const LONGEST_PAUSE_MS = 4000;
+const FIRST_RECONNECT_MS = 500, LONGEST_RECONNECT_MS = 10000;
 const LONGEST_RETRY_AFTER_MS = 300000;
 const LONGEST_TIMER_MS = 2 ** 31 - 1; // setTimeout runs a longer delay immediately
 export const UPLOAD_BYTES_PER_MS = 16; // the slowest upload that is waited for
@@ -171,7 +172,7 @@ export function asPushdError(err, base) {
 
 /** @param {{code: string, message?: string, detail?: string, status?: number, retry_after_ms?: number}} error a reply's error, or a problem */
 export function replyError({ code, message = "", detail = message, status, retry_after_ms }) {
-  status ??= code === "too_many_requests" ? 429 : retry_after_ms ? 503 : code === "internal" ? 500 : 400;
+  status ??= code === "too_many_requests" || code === "backlog_full" ? 429 : retry_after_ms ? 503 : code === "internal" ? 500 : 400;
   return new PushdError(code, detail, status, retry_after_ms);
 }
 
@@ -187,6 +188,11 @@ export function newID() {
 /** Doubles with each attempt. Chance keeps the clients of a fallen node apart. @param {number} attempt */
 export function backoff(attempt) {
   return Math.random() * Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** attempt);
+}
+
+/** A random part of the outage so far: timeouts spread the clients of a lost node quickly, and a short outage stays short. @param {number} awayMs */
+export function reconnectPause(awayMs) {
+  return Math.random() * Math.min(LONGEST_RECONNECT_MS, Math.max(FIRST_RECONNECT_MS, awayMs));
 }
 
 /** @param {number} ms @param {AbortSignal?} [signal] ends it early @param {boolean} [idle] Node may exit meanwhile @returns {Promise<void>} */

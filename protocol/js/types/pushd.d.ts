@@ -41,6 +41,7 @@ export type Gap = {
     from: number;
     to: number;
     reason: "expired" | "deleted" | "epoch_changed";
+    from_unknown?: boolean;
 };
 export type Member = {
     id: string;
@@ -95,7 +96,7 @@ export type ClientOptions = {
      */
     pingMs?: number;
     /**
-     * first pause before the client tries a better transport again; 30000 by default
+     * shortest pause before the client tries a better transport again; 30000 by default
      */
     climbMs?: number;
     /**
@@ -310,7 +311,8 @@ export type ConsumeOptions = {
  * @typedef {"connecting"|"open"|"closed"} State
  * @typedef {State|"reconnecting"} ConnectionState "reconnecting" from a failure until a subscription is open again
  * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, cursor?: string, duplicate: boolean}} Published
- * @typedef {{topic: string, epoch: number, from: number, to: number, reason: "expired"|"deleted"|"epoch_changed"}} Gap events that are gone
+ * @typedef {{topic: string, epoch: number, from: number, to: number, reason: "expired"|"deleted"|"epoch_changed", from_unknown?: boolean}} Gap events
+ *   that are gone; with from_unknown, the first of them may have been received
  * @typedef {{id: string, info?: any, status?: any, connections?: number, since?: string, nodes?: string[]}} Member
  * @typedef {{topic: string, count: number, members?: Member[], joined?: Member[], updated?: Member[], left?: Member[], next?: string}} Presence
  *
@@ -325,7 +327,7 @@ export type ConsumeOptions = {
  * @property {number} [timeoutMs] longest wait for an answer before the client tries again elsewhere; 5000 by default
  * @property {number} [pingMs] longest silence before the client checks a connection; 25000 by default. Event streams can't be
  *   checked, only opened anew, and an idle one is silent for 15000
- * @property {number} [climbMs] first pause before the client tries a better transport again; 30000 by default
+ * @property {number} [climbMs] shortest pause before the client tries a better transport again; 30000 by default
  * @property {boolean} [keepStreams] a hidden tab always keeps its SSE streams and long polls; for HTTP/2
  * @property {typeof fetch} [fetch]
  * @property {any} [WebSocket] a class, such as that of npm's ws, where there is none
@@ -437,7 +439,7 @@ export declare class Client {
      * Publishes up to 1000 events, of any topics, in one request. There is a result for each, in order: what publish
      * returns, or {error: {code, message}}.
      * @param {({topic: string, data?: any} & Pick<PublishOptions, "id"|"type"|"contentType"|"headers"|"ack">)[]} events
-     * @returns {Promise<(Published | {error: {code: string, message: string}})[]>}
+     * @returns {Promise<(Published | {error: {code: string, message: string, retry_after_ms?: number}})[]>}
      */
     publishBatch(events: ({
         topic: string;
@@ -446,6 +448,7 @@ export declare class Client {
         error: {
             code: string;
             message: string;
+            retry_after_ms?: number;
         };
     })[]>;
     /**

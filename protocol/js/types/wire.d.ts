@@ -68,6 +68,8 @@ export declare function temporary(err: any): any;
 export declare function newID(): string;
 /** Doubles with each attempt. Chance keeps the clients of a fallen node apart. @param {number} attempt */
 export declare function backoff(attempt: number): number;
+/** A random part of the outage so far: timeouts spread the clients of a lost node quickly, and a short outage stays short. @param {number} awayMs */
+export declare function reconnectPause(awayMs: number): number;
 /** @param {number} ms @param {AbortSignal?} [signal] ends it early @param {boolean} [idle] Node may exit meanwhile @returns {Promise<void>} */
 export declare function sleep(ms: number, signal?: AbortSignal | null, idle?: boolean): Promise<void>;
 export declare const SEGMENT: import("./arguments.js").Kind;

@@ -25,6 +25,8 @@ POLL_WAIT = 15.0  # of long polls and pulls
 SHORTEST_EMPTY_POLL = 0.05  # a draining node does not wait
 FIRST_PAUSE = 0.05
 LONGEST_PAUSE = 2.0
+FIRST_RECONNECT = 0.5
+LONGEST_RECONNECT = 10.0
 LONGEST_ELECTION_PAUSE = 0.2  # a new leader is there sooner than Retry-After says
 LONGEST_OVERLOAD_PAUSE = 10.0
 LONGEST_RETRY_AFTER = 300.0
@@ -89,13 +91,15 @@ class Cluster:
         deadline: float = math.inf,
         cancel: Cancel | None = None,
         proven: bool = False,
+        subscribing: bool = False,
     ) -> T:
         """Sends request(failures so far) until it succeeds, and returns read(the response's JSON).
 
         It raises a permanent error at once, and a temporary one if the next attempt would begin after deadline, a
         time.monotonic(). proven means that such a request has succeeded, so that a proxy's refusal is an outage.
+        subscribing selects the longer pauses of reconnect_pause.
         """
-        cancel, failures = cancel or Cancel(), 0
+        cancel, failures, lost_at = cancel or Cancel(), 0, 0.0
         reported: Error | None = None
         while True:
             index = self._current
@@ -107,11 +111,15 @@ class Cluster:
                     raise Canceled from None
                 if not error.temporary and not (proven and isinstance(error, ProxyError)):
                     raise
-                if self._current == index:
+                if self._current == index and error.code != "backlog_full":  # a topic is full on every node
                     self._current = (index + 1) % len(self.nodes)
+                lost_at = lost_at if failures else time.monotonic()
                 failures += 1
                 reported = max(error, reported or error, key=_significance)
-                pause = backoff(error, failures, len(self.nodes))
+                if subscribing:
+                    pause = reconnect_pause(error, failures, len(self.nodes), time.monotonic() - lost_at)
+                else:
+                    pause = backoff(error, failures, len(self.nodes))
                 if time.monotonic() + pause >= deadline:
                     raise reported from reported.__cause__
                 # Without a deadline, the log is the only place where the failure shows.
@@ -163,14 +171,24 @@ def read_problem(problem: Any, status: int, retry_after: float = 0) -> Error:
 def backoff(error: Error, failures: int, nodes: int) -> float:
     """Returns the pause before the next attempt, which is short until each node has been tried."""
     pause = min(FIRST_PAUSE * 2.0 ** min(max(failures - nodes, 0), 16), LONGEST_PAUSE)
+    asked = _asked_pause(error, failures, nodes)
+    return max(_random.uniform(pause / 2, pause), asked + _random.uniform(0, FIRST_PAUSE))
+
+
+def reconnect_pause(error: Error, failures: int, nodes: int, away: float) -> float:
+    """Returns a random part of the outage so far: a lost node's clients spread out, and a short outage stays short."""
+    spread = min(max(away, FIRST_RECONNECT), LONGEST_RECONNECT)
+    return _asked_pause(error, failures, nodes) + _random.uniform(0, spread)
+
+
+def _asked_pause(error: Error, failures: int, nodes: int) -> float:
     if error.status == 429:
         most = LONGEST_RETRY_AFTER
     elif isinstance(error, ProxyError):  # one proxy's outage says nothing about the next node
         most = 0 if failures % nodes else LONGEST_RETRY_AFTER
     else:
         most = LONGEST_OVERLOAD_PAUSE if error.code == "overloaded" else LONGEST_ELECTION_PAUSE
-    asked = min(error.retry_after, most)
-    return max(_random.uniform(pause / 2, pause), asked + _random.uniform(0, FIRST_PAUSE))
+    return min(error.retry_after, most)
 
 
 def pace_empty_poll(began: float, cancel: Cancel) -> None:

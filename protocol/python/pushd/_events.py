@@ -65,6 +65,7 @@ class Gap:
     first: int
     last: int
     reason: str  # "expired", "deleted" or "epoch_changed"
+    first_unknown: bool = False  # first is only a lower bound: the first events of the range may have been received
 
 
 def parse_json(body: bytes) -> Any:
@@ -98,7 +99,14 @@ def read_published(result: Any) -> Published:
 
 def read_gaps(page: Any) -> list[Gap]:
     return [
-        Gap(topic=gap["topic"], epoch=gap["epoch"], first=gap["from"], last=gap["to"], reason=gap["reason"])
+        Gap(
+            topic=gap["topic"],
+            epoch=gap["epoch"],
+            first=gap["from"],
+            last=gap["to"],
+            reason=gap["reason"],
+            first_unknown=gap.get("from_unknown", False),
+        )
         for gap in page.get("gaps", [])
     ]
 

@@ -76,7 +76,9 @@ class Subscription:
 
         began = time.monotonic()
         try:
-            items, cursor, self._ended = self._cluster.call(request, _read_page, cancel=self._closed, proven=not first)
+            items, cursor, self._ended = self._cluster.call(
+                request, _read_page, cancel=self._closed, proven=not first, subscribing=True
+            )
         except Canceled:
             return
         self._pending.extend(items)

@@ -18,7 +18,7 @@ class Retries(Case):
     def test_temporary_failures_are_retried_elsewhere_with_one_id(self):
         self.record_pauses()
         failures = [DROP, (502, b"<html>"), (200, b"<html>"), (200, b"{}"), (200, b"[]"), (408, b""), (425, b"")]
-        failures += [problem(500, "internal"), problem(503, "no_leader"), problem(429, "backlog_full")]
+        failures += [problem(500, "internal"), problem(503, "no_leader"), problem(429, "too_many_requests")]
         failures += [problem(503, "a_future_code"), (503, {"code": 7})]
         for failure in failures:
             with self.subTest(failure):
@@ -28,6 +28,13 @@ class Retries(Case):
                 client.publish("a", "")
                 ids = [seen.query["id"][0] for seen in bad.seen + good.seen]
                 self.assertEqual([ids.index(one) for one in ids], [0, 0, 2])
+
+    def test_a_full_topic_is_retried_on_the_same_node(self):
+        self.record_pauses()
+        full = problem(429, "backlog_full", retry_after_ms=1000)
+        node, other = self.node(full, full, PUBLISHED), self.node(PUBLISHED)
+        self.assertEqual(pushd.Client([node.url, other.url]).publish("a", "").offset, 1)
+        self.assertEqual((len({(seen.port, seen.query["id"][0]) for seen in node.seen}), other.seen), (1, []))
 
     def test_a_silent_node_is_left(self):
         self.patch("pushd._cluster.RESPONSE_TIMEOUT", 0.1)

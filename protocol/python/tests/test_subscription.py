@@ -33,6 +33,19 @@ class Subscriptions(Case):
             self.assertEqual(offsets(pushd.Client(node.url).subscribe("a")), [1, 2])
         self.assertEqual({seen.query["after"][0] for seen in node.seen[1:]}, {"P"})
 
+    def test_reconnects_spread_over_the_outage_so_far(self):
+        pauses = self.record_pauses()
+        self.patch("pushd._cluster._random.uniform", lambda _, most: most)
+        self.patch("pushd._cluster.time.monotonic", lambda: sum(pauses))
+        busy = problem(503, "overloaded", retry_after_ms=1000)
+        pushd.Client(self.node(*[DROP] * 7, busy, page("P")).url).subscribe("a")
+        self.assertEqual(pauses, [0.5, 0.5, 1, 2, 4, 8, 10, 11])
+
+    def test_a_gap_says_whether_its_start_is_known(self):
+        gaps, node = [], self.node(page("P", gaps=[GAP, GAP | {"from_unknown": True}], ended=True))
+        list(pushd.Client(node.url).subscribe("a", on_gap=gaps.append))
+        self.assertEqual([gap.first_unknown for gap in gaps], [False, True])
+
     def test_a_wrong_url_and_a_refusal_are_permanent(self):
         self.assert_fails("http_404", pushd.Client(self.node((404, b"")).url).subscribe, "a")
         subscription = pushd.Client(self.node(page("C"), problem(403, "forbidden")).url).subscribe("a")
