@@ -112,6 +112,7 @@ func parsePolicy(body []byte, pattern string) (change retention.Change, err erro
 		MaxEvents json.RawMessage `json:"max_events"`
 		MaxBytes  json.RawMessage `json:"max_bytes"`
 		Presence  string          `json:"presence"`
+		WhenFull  string          `json:"when_full"`
 	}
 	if err := decodeStrict(body, &v, "the policy", like); err != nil {
 		return change, err
@@ -122,7 +123,9 @@ func parsePolicy(body []byte, pattern string) (change retention.Change, err erro
 	if v.Pattern != "" && v.Pattern != pattern {
 		return change, protocol.BadRequest.Errorf("the policy names pattern %s, but the path says %s", protocol.Quote(v.Pattern), protocol.Quote(pattern))
 	}
-	return retention.Change{MaxAge: limitText(v.MaxAge, "null"), MaxEvents: limitText(v.MaxEvents, "0"), MaxBytes: limitText(v.MaxBytes, "0"), Presence: v.Presence}, nil
+	return retention.Change{
+		MaxAge: limitText(v.MaxAge, "null"), MaxEvents: limitText(v.MaxEvents, "0"), MaxBytes: limitText(v.MaxBytes, "0"), Presence: v.Presence, WhenFull: v.WhenFull,
+	}, nil
 }
 
 // limitText returns a limit as it would be written in a flag, or "" if it is absent.

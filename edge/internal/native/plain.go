@@ -49,6 +49,8 @@ func plainClose(e *protocol.Error) wire.CloseCode {
 		return wire.CloseTooBig
 	case e.Code == protocol.Forbidden:
 		return wire.CloseForbidden
+	case e.Code == protocol.BacklogFull:
+		return wire.CloseOverloaded
 	case e.Code.Status() < 500 && e.Code.Status() != http.StatusTooManyRequests && e.Code != protocol.RequestTimeout:
 		return wire.CloseBadRequest
 	}
