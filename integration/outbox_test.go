@@ -33,6 +33,7 @@ func TestTheOutboxRelay(t *testing.T) {
 	t.Run("reads other encodings", s.testEncodings)
 	t.Run("keeps rows while refused", s.testRefusal)
 	t.Run("passes forbidden rows and retries them in order", s.testPermissions)
+	t.Run("passes the rows of a full topic and retries them in order", s.testFullTopic)
 	t.Run("exits on wrong settings", s.testSettings)
 	t.Run("marks rows for causes that it does not know", s.testUnforeseenContent)
 	t.Run("works with a framework's table", s.testFrameworkTable)

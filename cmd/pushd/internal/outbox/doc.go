@@ -7,8 +7,9 @@
 // Sequence numbers are assigned at insert, not at commit, so a lower one can become visible later. The relay therefore
 // keeps no position and never deletes by range. SKIP LOCKED would let relays reorder a topic.
 //
-// A missing permission holds up only its topic. Its rows stay pending. If they fill the polls, a sweep reaches the
-// rows behind them in additional rounds. No round publishes a row if it has skipped an earlier one of that topic.
+// A missing permission or a full backlog holds up only its topic. Its rows are denied, and stay pending. If they fill
+// the polls, a sweep reaches the rows behind them in additional rounds, and lets PostgreSQL skip the topics that it has
+// found denied. No round publishes a row if it has skipped an earlier one of that topic.
 //
 // A failure has one of three causes. An outage is retried, and a wrong setting ends the relay at startup. Whatever
 // remains is caused by a row's content and marks that row, so a new check in pushd or PostgreSQL cannot stop the relay.

@@ -22,13 +22,15 @@ const (
 	maxReasonBytes = 1000
 	maxNameBytes   = 63 // of a user or database; PostgreSQL truncates longer ones
 
-	maxDenials       = 32 // responses with 403 per round, each of which costs a request
+	maxDenials       = 32   // denied topics per round, each of which costs a request
+	maxSkippedTopics = 1000 // that a sweep's queries exclude; it pages through the rows of others
 	minSweepPause    = time.Second
 	maxSweepPause    = time.Minute
 	sweepPauseFactor = 10 // times the duration of the last sweep
 
-	connectTimeout = 5 * time.Second // per host
-	firstBackoff   = 100 * time.Millisecond
-	maxBackoff     = 3 * time.Second
-	logPeriod      = 30 * time.Second // between log lines for the same error
+	connectTimeout   = 5 * time.Second // per host
+	firstBackoff     = 100 * time.Millisecond
+	maxBackoff       = 3 * time.Second
+	maxDenialBackoff = time.Second      // other topics wait for the next poll too
+	logPeriod        = 30 * time.Second // between log lines for the same error
 )

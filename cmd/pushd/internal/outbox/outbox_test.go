@@ -50,11 +50,19 @@ func TestOnlyAnEventsOwnFaultRejectsItsRow(t *testing.T) {
 }
 
 func TestADeniedRowIsNotOvertakenWhenThePermissionArrives(t *testing.T) {
+	testDenial(t, protocol.Forbidden)
+}
+
+func TestADeniedRowIsNotOvertakenWhenItsTopicHasRoom(t *testing.T) {
+	testDenial(t, protocol.BacklogFull)
+}
+
+func testDenial(t *testing.T, code protocol.Code) {
 	rows := []row{{event: client.Event{Topic: "a"}}, {event: client.Event{Topic: "b"}}, {event: client.Event{Topic: "a"}}}
 	calls := 0
 	p := publisher{size: 1, send: func(_ context.Context, events []client.Event) ([]protocol.Published, error) {
 		if calls++; calls == 1 {
-			return nil, protocol.Forbidden.Errorf("no permission")
+			return nil, code.Errorf("denied")
 		}
 		return make([]protocol.Published, len(events)), nil
 	}}

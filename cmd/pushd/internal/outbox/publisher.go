@@ -12,7 +12,7 @@ import (
 	"github.com/pushd/pushd/protocol/client"
 )
 
-// PublishFunc has the contract of [client.Client.PublishBatch].
+// PublishFunc has the contract of [client.Client.PublishBatch]. It must not wait for a full topic.
 type PublishFunc func(context.Context, []client.Event) ([]protocol.Published, error)
 
 // publisher sends rows in order. The error of a batch may concern the request rather than an event (its size, for
@@ -40,7 +40,7 @@ func (p *publisher) publish(ctx context.Context, rows []row) error {
 		switch cause, _ := errors.AsType[*protocol.Error](err); {
 		case n == 1 && rejection(err) != nil:
 			r.rejected, pending = rejection(err), pending[1:]
-		case n == 1 && protocol.CodeOf(err) == protocol.Forbidden:
+		case n == 1 && concernsTopic(err):
 			pending, denials = deny(pending, r.event.Topic, cause), denials+1
 		default:
 			return &blockedError{r.seq, r.event.Topic, err}
@@ -88,7 +88,13 @@ func firstDenial(rows []row) error {
 // isDenial reports whether an error holds up only one topic.
 func isDenial(err error) bool {
 	blocked, ok := errors.AsType[*blockedError](err)
-	return ok && protocol.CodeOf(blocked.cause) == protocol.Forbidden
+	return ok && concernsTopic(blocked.cause)
+}
+
+// concernsTopic reports whether pushd refuses an event's topic for now, and may accept others.
+func concernsTopic(err error) bool {
+	code := protocol.CodeOf(err)
+	return code == protocol.Forbidden || code == protocol.BacklogFull
 }
 
 // rejection returns the reason if a single event failed because of its content. That is the default for
@@ -126,8 +132,11 @@ func (e *blockedError) Error() string {
 
 // remedy returns what an operator must do, or "" if the failure is not specific to the row.
 func (e *blockedError) remedy(table Table) string {
-	if !isDenial(e) {
-		return ""
+	switch protocol.CodeOf(e.cause) {
+	case protocol.Forbidden:
+		return fmt.Sprintf("later rows of this topic are waiting; grant the relay pub on %s, or skip the row: UPDATE %s SET error = 'skipped' WHERE seq = %d", e.topic, table, e.seq)
+	case protocol.BacklogFull:
+		return "later rows of this topic are waiting for its consumers; 'pushctl consumers ls' shows which one lags"
 	}
-	return fmt.Sprintf("later rows of this topic are waiting; grant the relay pub on %s, or skip the row: UPDATE %s SET error = 'skipped' WHERE seq = %d", e.topic, table, e.seq)
+	return ""
 }

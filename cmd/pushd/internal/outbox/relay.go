@@ -58,6 +58,9 @@ func (r *Relay) Run(ctx context.Context) error {
 		}
 		r.report(err)
 		wait := r.options.Interval
+		if isDenial(err) {
+			backoff = min(backoff, maxDenialBackoff)
+		}
 		if err != nil {
 			wait, backoff = backoff/2+rand.N(backoff/2), min(2*backoff, maxBackoff)
 		} else {

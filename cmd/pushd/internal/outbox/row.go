@@ -15,7 +15,7 @@ type row struct {
 	event     client.Event
 	published bool
 	rejected  *protocol.Error // why it can never be published
-	denied    *protocol.Error // why its topic waits for a permission
+	denied    *protocol.Error // why its topic waits: for a permission, or for room in its backlog
 }
 
 // newRow copies the text of the columns id, topic, type, headers and data.
