@@ -11,6 +11,8 @@ const (
 	maxSecretBytes = 1024
 	maxPrefixBytes = 64
 
+	maxResends = 32 // expired copies of one event that are looked up; a later resend is stored without deduplication
+
 	clockTolerance = 300 * time.Second // between a signed timestamp and this node's clock
 	storeTimeout   = 7 * time.Second   // leaves time to respond within 8 s; GitHub waits for 10 s
 	logPeriod      = 10 * time.Second  // between log lines about one source and result

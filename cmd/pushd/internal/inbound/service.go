@@ -25,6 +25,8 @@ var results = []string{"stored", "duplicate", "bad_signature", "too_large", "fai
 // Service serves the sources of a node. The zero value has none.
 type Service struct {
 	Log *slog.Logger
+	// Topic describes a topic, to tell whether the original of a duplicate is retained. nil assumes that it is.
+	Topic func(ctx context.Context, name string) (protocol.TopicInfo, error)
 
 	mu      sync.Mutex // guards what follows
 	sources map[string]*Source
@@ -177,13 +179,23 @@ func (s *Service) receive(w http.ResponseWriter, r *http.Request, p *api.Publish
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), storeTimeout) // a provider that hangs up may not retry
 	defer cancel()
-	result := p.Broker.PublishBatch(ctx, []protocol.Publish{publish})[0]
-	if result.Err == nil {
-		p.Published.Add(1)
-	} else if code := api.ErrorOf(result.Err).Code; code == protocol.StoreTimeout || code == protocol.OutcomeUnknown {
-		return none, protocol.OutcomeUnknown.Errorf("no quorum confirmed the event in time, so it may or may not be stored; deliver it again")
+	done, err := s.store(ctx, p.Broker, source, publish.Event)
+	if err != nil {
+		return none, errorForProvider(err)
 	}
-	return result.Published, result.Err
+	p.Published.Add(1)
+	return done, nil
+}
+
+// errorForProvider gives a temporary failure the status 503, which all providers that retry understand.
+func errorForProvider(err error) error {
+	switch e := api.ErrorOf(err); e.Code {
+	case protocol.StoreTimeout, protocol.OutcomeUnknown:
+		return protocol.OutcomeUnknown.Errorf("no quorum confirmed the event in time, so it may or may not be stored; deliver it again")
+	case protocol.BacklogFull:
+		return protocol.Overloaded.Errorf("%v", e)
+	}
+	return err
 }
 
 // record counts a request, and logs the cause of a failure.

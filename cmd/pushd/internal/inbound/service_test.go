@@ -2,6 +2,7 @@ package inbound
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -36,6 +37,8 @@ type fixture struct {
 	log      bytes.Buffer
 	stored   []protocol.Event
 	noQuorum bool
+
+	publishing *api.Publishing // nil: the fixture stores events itself
 }
 
 func newFixture(t testing.TB, secrets ...string) *fixture {
@@ -76,7 +79,7 @@ func (f *fixture) PublishBatch(ctx context.Context, list []protocol.Publish) []b
 }
 
 func (f *fixture) route() api.Route {
-	return f.Route(&api.Publishing{Broker: f, EventBytes: 1000, Published: new(atomic.Uint64)})
+	return f.Route(cmp.Or(f.publishing, &api.Publishing{Broker: f, EventBytes: 1000, Published: new(atomic.Uint64)}))
 }
 
 // request takes headers as lines.
