@@ -35,6 +35,7 @@ func consumeCommand() *cli.Command {
 		UsageText: "pushctl consume NAME [--concurrency N] [-- COMMAND [ARGUMENT…]]",
 		Description: `The command gets the payload on standard input. Exit status 0 acknowledges the event; after any other it is retried with backoff,
 and its dead letter cites the status. Its environment has PUSHD_EVENT_TOPIC, _OFFSET, _EPOCH, _ID, _TIME, _TYPE, _CONTENT_TYPE, _SENDER, _ATTEMPT, _MAX_ATTEMPTS and _HEADERS (JSON).
+To replace the backoff, it writes a duration of at most 12h to file descriptor 3 before it fails: echo 10m >&3; exit 1.
 The lease is extended while it runs. If the lease is lost or --handler-timeout passes, it gets SIGTERM, and SIGKILL 5s later.
 Without a command, each payload is printed, or its envelope with -o json or ndjson, and then acknowledged.
 SIGINT, SIGTERM and SIGHUP wait for running commands and exit with 0. A second signal terminates the commands and releases their events.`,
@@ -197,7 +198,7 @@ func runFor(leased, aborted context.Context, c *cli.Context, d client.LeasedEven
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = killDelay
-	err := cmd.Run()
+	delay, err := runWithDelayPipe(cmd)
 	_, unstartable := errors.AsType[*fs.PathError](err)
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
@@ -207,7 +208,7 @@ func runFor(leased, aborted context.Context, c *cli.Context, d client.LeasedEven
 	case cmd.Process == nil && (unstartable || errors.Is(err, exec.ErrNotFound)):
 		return fmt.Errorf("%w: %w", errUnusable, err)
 	}
-	return fmt.Errorf("%s: %w", words[0], err)
+	return withRetryDelay(fmt.Errorf("%s: %w", words[0], err), delay)
 }
 
 func eventEnvironment(d client.LeasedEvent) (env []string) {

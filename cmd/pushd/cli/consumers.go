@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +20,7 @@ func consumersCommand() *cli.Command {
 		eraseDead: (*client.Admin).EraseConsumerDeadLetters, delete: (*client.Admin).DeleteConsumer, readDead: (*client.Admin).ConsumerDeadLetters,
 		replayAfter: (*client.Admin).ReplayConsumer, redeliverAfter: (*client.Admin).RedeliverConsumer,
 	}
-	info := consumers.command("info", "show one consumer and its oldest events", nil, showConsumer)
+	info := consumers.command("info", "show one consumer and its oldest events", []cli.Flag{staleFlag()}, showConsumer)
 	info.Aliases = []string{"show"}
 	return &cli.Command{
 		Name: "consumers", Usage: "share events among workers: create, watch and control consumers",
@@ -27,7 +28,7 @@ func consumersCommand() *cli.Command {
 		Subcommands: append([]*cli.Command{
 			{Name: "ls", Usage: "list consumers", Flags: listConsumerFlags(), Action: withClient(0, listConsumers)},
 			{
-				Name: "add", Usage: "create a consumer, or update its lease and attempts; prints the retention limits of its topics", ArgsUsage: "NAME TOPIC…",
+				Name: "add", Usage: "create a consumer, or update its lease and attempts; prints what limits its backlog", ArgsUsage: "NAME TOPIC…",
 				Flags: append(clientFlags(),
 					&cli.StringSliceFlag{Name: "type", Usage: "deliver only events of `TYPE`, or of a pattern such as 'order.*'; repeatable or comma-separated"},
 					&cli.StringFlag{Name: "after", Usage: "start `POSITION` of a new consumer: latest (default), earliest, a cursor, -N, @time or @10m"},
@@ -46,6 +47,7 @@ func listConsumerFlags() []cli.Flag {
 	return append(clientFlags(),
 		&cli.StringFlag{Name: "after", Usage: "start after `NAME`, the previous page's \"next\" value"},
 		&cli.IntFlag{Name: "limit", Value: 100, Usage: "list at most `N` consumers"},
+		staleFlag(),
 	)
 }
 
@@ -66,15 +68,47 @@ func addConsumer(c *cli.Context, cl *client.Client, p *printer) error {
 	if err := printConsumer(p, consumer, err); err != nil {
 		return err
 	}
+	explainBacklog(c, cl, consumer.Topics)
+	return nil
+}
+
+// explainBacklog says what happens to a consumer's unfinished events when they accumulate.
+func explainBacklog(c *cli.Context, cl *client.Client, selectors []string) {
 	all, err := cl.Admin().Policies(c.Context)
 	if err != nil {
-		warnf(c, "cannot read the policies: %v\nWithout a policy, retention limits each topic's backlog to %s", err, describeLimits(protocol.Policy{}))
-		return nil
+		warnf(c, "cannot read the policies, so the following assumes that there are none: %v", err)
 	}
-	for _, policy := range policiesFor(all.Policies, consumer.Topics) {
-		_, _ = fmt.Fprintln(c.App.ErrWriter, "retention limits each topic's backlog to", describeLimits(policy))
+	var holding []string
+	for _, selector := range selectors {
+		if !strings.HasPrefix(selector, "*") {
+			holding = append(holding, selector)
+			continue
+		}
+		warnf(c, "%s begins with a wildcard, so it holds nothing back; begin it with a name to keep unfinished events", selector)
+		for _, policy := range policiesFor(all.Policies, []string{selector}) {
+			_, _ = fmt.Fprintln(c.App.ErrWriter, "retention limits each topic's backlog to", describeLimits(policy))
+		}
 	}
-	return nil
+	for _, policy := range policiesFor(all.Policies, holding) {
+		_, _ = fmt.Fprintln(c.App.ErrWriter, describeHold(policy))
+	}
+}
+
+// describeHold says how a policy treats unfinished events.
+func describeHold(p protocol.Policy) string {
+	cells := policyCells(p)
+	var limits []string
+	if p.MaxEvents != 0 && p.MaxEvents < retention.UnlimitedCount {
+		limits = append(limits, "max events "+cells[2])
+	}
+	if p.MaxBytes != 0 && p.MaxBytes < retention.UnlimitedCount {
+		limits = append(limits, "max bytes "+cells[3])
+	}
+	age, name := policyCells(retention.WithDefaults(p))[1], cmp.Or(p.Pattern, "defaults")
+	if len(limits) > 0 && p.WhenFull != protocol.WhenFullReject {
+		return fmt.Sprintf("unfinished events are dropped beyond max age %s, %s (%s); a policy with --when-full reject refuses publishes instead", age, strings.Join(limits, ", "), name)
+	}
+	return fmt.Sprintf("unfinished events are kept up to max age %s; a topic refuses publishes at %s (%s)", age, cmp.Or(strings.Join(limits, " or "), "1 GiB"), name)
 }
 
 // policiesFor returns the policies in force for any topic of the selectors. The zero Policy stands for the defaults.

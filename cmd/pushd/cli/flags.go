@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -19,6 +20,10 @@ import (
 // search is how long a command looks for a server that was never there: long
 // enough for one that is just being started, too short to look like a hang.
 const search = 3 * time.Second
+
+// lastFullRetry is the time before --timeout at which a full topic ends a publish. A request that the timeout cut off
+// would leave open whether its events are stored.
+const lastFullRetry = 2 * time.Second
 
 const defaultServer = "http://127.0.0.1:7340"
 
@@ -33,6 +38,11 @@ func clientFlags() []cli.Flag {
 		&cli.StringFlag{Name: "token-file", Usage: "`FILE` with a token or API key, reread when the token expires; - is standard input (default: $PUSHD_TOKEN)"},
 		outputFlag(),
 	}
+}
+
+// staleFlag is for commands that read what a node confirms with a quorum.
+func staleFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "stale", Usage: "accept the node's own state if it cannot reach a quorum; recent changes may be missing"}
 }
 
 func outputFlag() cli.Flag {
@@ -52,6 +62,7 @@ func newClient(c *cli.Context) (*client.Client, error) {
 	if given := c.Duration("timeout"); given > 0 && c.Command.Name == "publish" {
 		o.ConnectTimeout, o.MaxWait = given, given
 	}
+	o.OnBacklogFull = onBacklogFull(c)
 	if err := setCredential(c, &o); err != nil {
 		return nil, err
 	}
@@ -60,6 +71,19 @@ func newClient(c *cli.Context) (*client.Client, error) {
 		return nil, &usage{"--server: " + err.Error(), helpFor(c)}
 	}
 	return cl, nil
+}
+
+// onBacklogFull returns what a command does about a full topic. The relay continues with other topics; the others wait, and say so once.
+func onBacklogFull(c *cli.Context) func(error) bool {
+	if c.Command.Name == "postgres" {
+		return func(error) bool { return false }
+	}
+	var once sync.Once
+	began, timeout := time.Now(), c.Duration("timeout")
+	return func(err error) bool {
+		once.Do(func() { warnf(c, "waiting for the topic's consumers: %v", err) })
+		return timeout <= 0 || time.Since(began)+lastFullRetry < timeout
+	}
 }
 
 // serverURLs returns the base URLs of --server, at least one.

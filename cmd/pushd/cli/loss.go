@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,7 @@ type loss struct {
 	Events    uint64 `json:"events"`
 	Topics    int    `json:"topics"`
 	Estimated bool   `json:"estimated,omitempty"` // a size limit applies, and only the average size of events is known
+	AtMost    bool   `json:"at_most,omitempty"`   // those that a consumer has not finished are kept
 
 	first string // the first of the topics
 	err   error  // why the count is incomplete
@@ -37,6 +39,9 @@ func (l loss) String() string {
 	text := counted(l.Events, "event")
 	if l.Estimated {
 		text = "about " + text
+	}
+	if l.AtMost {
+		text = "up to " + text
 	}
 	switch l.Topics {
 	case 0:
@@ -108,18 +113,34 @@ func (r policyChange) loss(ctx context.Context) (l loss) {
 
 // lowersLimit reports whether any topic of the pattern may get a lower limit.
 func (r policyChange) lowersLimit() bool {
-	highest := retention.LimitsOf(retention.Inherit(r.before, r.pattern))
+	highest, before := retention.LimitsFor(r.pattern, retention.Inherit(r.before, r.pattern)), retention.Governing(r.before, r.pattern)
 	for _, p := range retention.Governing(r.after, r.pattern) {
-		if retention.LimitsOf(p).Below(highest) {
+		if retention.LimitsFor(r.pattern, p).Below(highest) || slices.ContainsFunc(before, func(b protocol.Policy) bool { return dropLimits(p).Below(dropLimits(b)) }) {
 			return true
 		}
 	}
 	return false
 }
 
+// dropLimits returns the limits of a policy that also remove events which a consumer has not finished.
+func dropLimits(p protocol.Policy) retention.Limits {
+	limits, rejects := retention.LimitsOf(p), p.WhenFull == protocol.WhenFullReject
+	if rejects || p.MaxEvents == 0 {
+		limits.Events = retention.UnlimitedCount
+	}
+	if rejects || p.MaxBytes == 0 {
+		limits.Bytes = retention.UnlimitedCount
+	}
+	return limits
+}
+
 // count adds what one topic loses to l.
 func (r policyChange) count(ctx context.Context, topic protocol.TopicInfo, l *loss) error {
-	current, next := retention.LimitsOf(retention.Governing(r.before, topic.Topic)[0]), retention.LimitsOf(retention.Governing(r.after, topic.Topic)[0])
+	before, after := retention.Governing(r.before, topic.Topic)[0], retention.Governing(r.after, topic.Topic)[0]
+	current, next := retention.LimitsFor(topic.Topic, before), retention.LimitsFor(topic.Topic, after)
+	if topic.Events > current.Events || topic.Bytes > current.Bytes && topic.Events > 1 { // a consumer holds the excess
+		current, next = dropLimits(before), dropLimits(after)
+	}
 	if topic.Events == 0 || !next.Below(current) {
 		return nil
 	}
@@ -143,6 +164,7 @@ func (r policyChange) count(ctx context.Context, topic protocol.TopicInfo, l *lo
 	}
 	if kept < topic.Events {
 		l.Events += topic.Events - kept
+		l.AtMost = l.AtMost || after.WhenFull == protocol.WhenFullReject
 		if l.Topics++; l.Topics == 1 {
 			l.first = topic.Topic
 		}

@@ -165,6 +165,9 @@ func explain(err error) string {
 	if protocol.CodeOf(err).Status() == http.StatusUnauthorized {
 		text += "\nPass a token or an API key with --token-file or PUSHD_TOKEN; pushctl token creates them."
 	}
+	if protocol.CodeOf(err) == protocol.BacklogFull {
+		text += "\n'pushctl consumers ls' shows which consumer lags. Start its workers, or delete it if it is unused."
+	}
 	op, _ := errors.AsType[*net.OpError](err)
 	switch {
 	case !errors.Is(err, client.ErrUnreachable):
@@ -196,7 +199,7 @@ func exitCode(err error) int {
 		return exitDenied
 	case protocol.BadRequest, protocol.BadTopic, protocol.BadCursor, protocol.BadEventID, protocol.BadEventType, protocol.BadHeader, protocol.BadMember, protocol.BadInfo, protocol.BadContentType, protocol.TooManyTopics:
 		return exitUsage
-	case protocol.NoLeader, protocol.OutcomeUnknown, protocol.Overloaded, protocol.DiskFull, protocol.ShuttingDown:
+	case protocol.NoLeader, protocol.OutcomeUnknown, protocol.Overloaded, protocol.DiskFull, protocol.ShuttingDown, protocol.BacklogFull:
 		return exitUnhealthy
 	case protocol.StoreTimeout:
 		return exitTimedOut

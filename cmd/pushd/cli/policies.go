@@ -14,9 +14,9 @@ import (
 func policiesCommand() *cli.Command {
 	return &cli.Command{
 		Name: "policies", Usage: "manage retention policies",
-		Flags: clientFlags(), Action: withClient(0, listPolicies),
+		Flags: append(clientFlags(), staleFlag()), Action: withClient(0, listPolicies),
 		Subcommands: []*cli.Command{
-			{Name: "ls", Usage: "list the policies, the most specific first", Flags: clientFlags(), Action: withClient(0, listPolicies)},
+			{Name: "ls", Usage: "list the policies, the most specific first", Flags: append(clientFlags(), staleFlag()), Action: withClient(0, listPolicies)},
 			{
 				Name: "set", Usage: "create or replace a policy; an omitted limit gets its default, unless the limit in force is higher", ArgsUsage: "PATTERN",
 				Flags: append(clientFlags(),
@@ -24,6 +24,7 @@ func policiesCommand() *cli.Command {
 					&cli.StringFlag{Name: "max-events", Usage: "retain `N` events per topic: a number, unlimited or default (10000)"},
 					&cli.StringFlag{Name: "max-bytes", Usage: "retain this `SIZE` per topic: 10MB, 1GiB, unlimited or default (64MiB)"},
 					&cli.StringFlag{Name: "presence", Usage: "presence `MODE`: off, on or log"},
+					&cli.StringFlag{Name: "when-full", Usage: "`MODE` when a consumer's unfinished events reach --max-events or --max-bytes: drop the oldest, or reject publishes", DefaultText: "the mode in force, at first drop"},
 					dryRunFlag(),
 				),
 				Action: onPolicy(setPolicy),
@@ -45,7 +46,9 @@ func setPolicy(c *cli.Context, cl *client.Client, p *printer, pattern string) er
 	if err != nil {
 		return err
 	}
-	change := retention.Change{MaxAge: c.String("max-age"), MaxEvents: c.String("max-events"), MaxBytes: c.String("max-bytes"), Presence: c.String("presence")}
+	change := retention.Change{
+		MaxAge: c.String("max-age"), MaxEvents: c.String("max-events"), MaxBytes: c.String("max-bytes"), Presence: c.String("presence"), WhenFull: c.String("when-full"),
+	}
 	inForce := retention.Inherit(all.Policies, pattern)
 	policy, err := change.Apply(aboveDefaults(inForce), retention.LimitsOf(inForce))
 	if err != nil {
@@ -67,9 +70,9 @@ func setPolicy(c *cli.Context, cl *client.Client, p *printer, pattern string) er
 	return printPolicies(p, policy, []protocol.Policy{policy})
 }
 
-// aboveDefaults returns a policy with only those limits of p that a reset would lower.
+// aboveDefaults returns a policy with only those limits of p that a reset would lower. It keeps WhenFull, whose reset would drop events too.
 func aboveDefaults(p protocol.Policy) protocol.Policy {
-	kept, limits := protocol.Policy{Pattern: p.Pattern}, retention.LimitsOf(p)
+	kept, limits := protocol.Policy{Pattern: p.Pattern, WhenFull: p.WhenFull}, retention.LimitsOf(p)
 	if limits.Age > retention.DefaultAge {
 		kept.MaxAge = p.MaxAge
 	}
@@ -109,7 +112,7 @@ func listPolicies(c *cli.Context, cl *client.Client, p *printer) error {
 }
 
 func printPolicies(p *printer, whole any, rows []protocol.Policy) error {
-	return list(p, whole, rows, []string{"PATTERN", "MAX AGE", "MAX EVENTS", "MAX BYTES", "PRESENCE"}, policyCells)
+	return list(p, whole, rows, []string{"PATTERN", "MAX AGE", "MAX EVENTS", "MAX BYTES", "PRESENCE", "WHEN FULL"}, policyCells)
 }
 
 func policyCells(v protocol.Policy) []string {
@@ -125,5 +128,5 @@ func policyCells(v protocol.Policy) []string {
 	if retention.LimitsOf(v).Age == retention.UnlimitedAge {
 		v.MaxAge = "unlimited"
 	}
-	return []string{v.Pattern, orDash(v.MaxAge), number(v.MaxEvents), number(v.MaxBytes), orDash(v.Presence)}
+	return []string{v.Pattern, orDash(v.MaxAge), number(v.MaxEvents), number(v.MaxBytes), orDash(v.Presence), orDash(v.WhenFull)}
 }

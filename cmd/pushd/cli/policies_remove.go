@@ -55,5 +55,8 @@ func withoutPolicy(policies []protocol.Policy, pattern string) []protocol.Policy
 
 func describeLimits(p protocol.Policy) string {
 	cells := policyCells(retention.WithDefaults(p))
+	if p.WhenFull == protocol.WhenFullReject {
+		cells[3] += ", reject when full"
+	}
 	return fmt.Sprintf("max age %s, max events %s, max bytes %s (%s)", cells[1], cells[2], cells[3], cmp.Or(p.Pattern, "defaults"))
 }

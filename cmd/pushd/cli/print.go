@@ -55,6 +55,9 @@ func withClient(most int, do func(*cli.Context, *client.Client, *printer) error)
 			return err
 		}
 		defer cl.Close()
+		if c.Bool("stale") {
+			c.Context = client.AllowStale(c.Context)
+		}
 		return do(c, cl, p)
 	})
 }

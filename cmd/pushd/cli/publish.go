@@ -11,6 +11,7 @@ import (
 	"mime"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/urfave/cli/v2"
 
@@ -185,18 +186,23 @@ func publishLines(ctx context.Context, c *cli.Context, cl *client.Client, event 
 	}
 	count, last := 0, protocol.Published{}
 	var printErr error
+	var lines lineNumbers
 	w := cl.Writer(func(r protocol.Published) {
 		count++
+		lines.stored()
 		last = r
 		if p.format == "ndjson" && printErr == nil {
 			printErr = p.json(r)
 		}
 	})
 	defer w.Close()
-	_, readErr := untilDone(ctx, w.Done(), func() (struct{}, error) { return struct{}{}, writeLines(ctx, in, event, w) })
+	_, readErr := untilDone(ctx, w.Done(), func() (struct{}, error) { return struct{}{}, writeLines(ctx, in, event, w, &lines) })
 	err := w.Flush(ctx)
 	w.Close() // from here on, count and last are ours
 	if err = cmp.Or(err, readErr, printErr); err != nil {
+		if protocol.CodeOf(err) == protocol.BacklogFull { // the only failure after which surely no later line is stored
+			err = fmt.Errorf("%w\nNo line from %d on is stored; 'tail -n +%[2]d' selects them for another run", err, lines.last+1)
+		}
 		return fmt.Errorf("after %d events that are stored: %w", count, err)
 	}
 	switch p.format {
@@ -209,8 +215,28 @@ func publishLines(ctx context.Context, c *cli.Context, cl *client.Client, event 
 	return nil
 }
 
+// lineNumbers tracks which lines of the input are stored. Some lines are no events.
+type lineNumbers struct {
+	last int // of the last stored event; belongs to the Writer
+
+	mu      sync.Mutex // guards written
+	written []int      // of the events that are not stored yet
+}
+
+func (l *lineNumbers) write(number int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.written = append(l.written, number)
+}
+
+func (l *lineNumbers) stored() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.last, l.written = l.written[0], l.written[1:]
+}
+
 // writeLines makes each line of in, without its end, an event.
-func writeLines(ctx context.Context, in io.Reader, event client.Event, w *client.Writer) error {
+func writeLines(ctx context.Context, in io.Reader, event client.Event, w *client.Writer, lines *lineNumbers) error {
 	r := bufio.NewReaderSize(input.NewReader(in), protocol.MaxEventBytes+len("\r\n"))
 	isJSON := isJSONType(event.ContentType)
 	for number := 1; ; number++ {
@@ -222,6 +248,7 @@ func writeLines(ctx context.Context, in io.Reader, event client.Event, w *client
 			return fmt.Errorf("read line %d: %w", number, err)
 		case len(line) > 0 && !(isJSON && len(bytes.TrimSpace(line)) == 0):
 			event.Data = bytes.Clone(bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r")))
+			lines.write(number)
 			if err := w.Write(ctx, event); err != nil {
 				return fmt.Errorf("line %d: %w", number, err)
 			}

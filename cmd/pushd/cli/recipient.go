@@ -38,7 +38,7 @@ func (r recipient[T]) command(name, usageText string, flags []cli.Flag, do func(
 }
 
 func (r recipient[T]) info() *cli.Command {
-	command := r.command("info", "show one "+r.noun, nil, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
+	command := r.command("info", "show one "+r.noun, []cli.Flag{staleFlag()}, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
 		v, err := r.get(cl.Admin(), c.Context, id)
 		return r.print(p, v, err)
 	})

@@ -27,7 +27,7 @@ func revocationCommands() []*cli.Command {
 			Flags:       keyFlags(&cli.StringFlag{Name: "until", Usage: "`TIME` when the last affected token expires, such as 24h or 2030-01-02T15:04:05Z (default: permanent)"}),
 			Action:      withClient(0, revokeTokens),
 		},
-		{Name: "revocations", Usage: "list the revocations", Flags: clientFlags(), Action: withClient(0, listRevocations)},
+		{Name: "revocations", Usage: "list the revocations", Flags: append(clientFlags(), staleFlag()), Action: withClient(0, listRevocations)},
 		{Name: "unrevoke", Usage: "delete a revocation, which makes its unexpired tokens valid again", Flags: keyFlags(), Action: withClient(0, deleteRevocation)},
 	}
 }

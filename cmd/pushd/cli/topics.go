@@ -26,6 +26,7 @@ func topicFlags() []cli.Flag {
 		&cli.StringFlag{Name: "prefix", Usage: "only topics that begin with `PREFIX`"},
 		&cli.StringFlag{Name: "after", Usage: "start after topic `NAME`, the previous page's \"next\" value"},
 		&cli.IntFlag{Name: "limit", Value: 1000, Usage: "list at most `N` topics"},
+		staleFlag(),
 	)
 }
 

@@ -65,6 +65,7 @@ func listWebhookFlags() []cli.Flag {
 		&cli.IntFlag{Name: "limit", Value: 100, Usage: "list at most `N` webhooks"},
 		&cli.StringFlag{Name: "owner", Usage: "list only the webhooks of `SUB`"},
 		&cli.StringFlag{Name: "topic", Usage: "list only webhooks that receive `TOPIC`, or any topic of a pattern"},
+		staleFlag(),
 	)
 }
 
