@@ -234,5 +234,8 @@ func AppendGap(dst []byte, g *protocol.Gap) []byte {
 	dst = strconv.AppendUint(dst, g.To, 10)
 	dst = append(dst, `,"reason":`...)
 	dst = AppendString(dst, string(g.Reason))
+	if g.FromUnknown {
+		dst = append(dst, `,"from_unknown":true`...)
+	}
 	return append(dst, '}')
 }

@@ -23,6 +23,8 @@ type Gap struct {
 	Ended     uint64         // position at which the events' epoch ended; 0: it goes on
 	Lost      topics.Removal // when retention removed the last of them
 	Over      bool           // no event of their epoch follows
+
+	FromUnknown bool // From is only a lower bound
 }
 
 // gaps lists the gaps of a query for one topic up to a position, in the order of the log. p.mu is held.
@@ -139,7 +141,7 @@ func (g *Gap) IsDeletionNotice() bool { return g.To == 0 && g.Reason == protocol
 //
 // The offsets are counted by the index. Records up to the position unindexed may be missing in the index, since their
 // segments were removed or compacted. These events count as lost at that position, from the first offset that the
-// reader has not read, or from 1 if that is not known: the gap is then too large rather than too small. A
+// reader has not read, or from 1 if that is not known: the gap is then too large rather than too small, and says so. A
 // cursor on its way there carries a [Deferral].
 func (p *Replica) clip(t *topics.Topic, q *Query, upTo, newest, unindexed uint64, g *Gap) bool {
 	after := max(q.After, g.Epoch-1)
@@ -161,7 +163,7 @@ func (p *Replica) clip(t *topics.Topic, q *Query, upTo, newest, unindexed uint64
 	}
 	if q.After >= g.Epoch {
 		seen, _ := q.Scope.Seen(t.Name)
-		g.From = max(g.From, seen+1)
+		g.From, g.FromUnknown = max(g.From, seen+1), after < unindexed && seen == 0
 	}
 	return g.From <= g.To
 }
