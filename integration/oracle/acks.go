@@ -20,10 +20,11 @@ type Page struct {
 
 // Item is an event, whose From and To are its offset, or a gap. A gap of unknown extent has 0 for both.
 type Item struct {
-	Topic    string
-	From, To uint64
-	Gap      bool
-	Cursor   string // of an event
+	Topic       string
+	From, To    uint64
+	Gap         bool
+	FromUnknown bool   // of a gap
+	Cursor      string // of an event
 }
 
 // Acks records when events were sent and acknowledged, and when topics were deleted. From these times it decides what

@@ -15,6 +15,7 @@ const maxLag = time.Second
 //   - every offset is delivered or inside a gap;
 //   - none is delivered twice, or after a gap that covered it;
 //   - a gap covers something that the subscriber missed, with the exceptions that the guide names;
+//   - a gap that covers a delivered event says that its start is unknown;
 //   - a page with items moves the cursor, and one that is up to date leaves nothing out.
 type Subscriber struct {
 	Acks *Acks
@@ -41,8 +42,8 @@ func (s *selector) covers(topic string) bool {
 
 // progress is how far a topic was delivered or reported as lost.
 type progress struct {
-	last, lastGap uint64
-	unknown       int // of the selector, at the topic's last item
+	last, lastGap, lastEvent uint64
+	unknown                  int // of the selector, at the topic's last item
 }
 
 // Add adds a selector. Only the topics of a lossy one can lose events.
@@ -107,9 +108,13 @@ func (s *Subscriber) take(it Item, where string) error {
 		return fmt.Errorf("offset %d of %s was delivered after offset %d", it.To, it.Topic, t.last)
 	case it.Gap && it.To <= t.last && it.To > t.lastGap && !rewritten, it.Gap && it.From <= t.last && !sel.pattern():
 		return fmt.Errorf("got the gap %d-%d of %s, but had everything up to offset %d", it.From, it.To, it.Topic, t.last)
+	case it.Gap && !it.FromUnknown && it.From <= t.lastEvent && t.lastEvent <= it.To:
+		return fmt.Errorf("got the gap %d-%d of %s without from_unknown, but offset %d was delivered", it.From, it.To, it.Topic, t.lastEvent)
 	}
 	if it.Gap {
 		t.lastGap = max(t.lastGap, it.To)
+	} else {
+		t.lastEvent = it.To
 	}
 	if it.To > t.last {
 		t.last, t.unknown = it.To, sel.unknown

@@ -21,11 +21,11 @@ func acksOf(topics ...string) *Acks {
 	return acks
 }
 
-// pageOf parses items of t.a such as "1 2-4 5", and a final "!" for up to date.
+// pageOf parses items of t.a such as "1 2-4 5", with "?" after a gap of unknown start and a final "!" for up to date.
 func pageOf(second int, text string) Page {
 	p := Page{Node: "n1", Began: at(second), Ended: at(second), Cursor: fmt.Sprint(second), UpToDate: strings.HasSuffix(text, "!")}
 	for field := range strings.FieldsSeq(strings.TrimSuffix(text, "!")) {
-		it := Item{Topic: "t.a"}
+		it := Item{Topic: "t.a", FromUnknown: strings.HasSuffix(field, "?")}
 		n, _ := fmt.Sscanf(field, "%d-%d", &it.From, &it.To)
 		if it.Gap = n == 2; !it.Gap {
 			it.To = it.From
@@ -45,7 +45,8 @@ func wantVerdict(t *testing.T, input any, err error, want string) {
 func TestASubscriberIsOwedEveryOffsetOnce(t *testing.T) {
 	for _, c := range []struct{ selector, pages, want string }{
 		{"t.a", "1 2-4|5!", ""},
-		{"t.*", "1|1-3|2-3 4 5!", ""},
+		{"t.*", "1|1-3?|2-3 4 5!", ""},
+		{"t.*", "1|1-3", "without from_unknown"},
 		{"t.*", "1|0-0|5!", ""},
 		{"t.*", "1 5|0-0!", ""},
 		{"t.*", "1|5!", "neither delivered"},
@@ -56,7 +57,7 @@ func TestASubscriberIsOwedEveryOffsetOnce(t *testing.T) {
 		{"t.*", "1-3|3", "after a gap"},
 		{"t.*", "1 2|2", "after offset 2"},
 		{"t.*", "1 2|2-2", "had everything"},
-		{"t.*", "1 2|1-2", ""},
+		{"t.*", "1 2|1-2?", ""},
 		{"t.a", "1|1-3", "had everything"},
 		{"t.b", "1", "no selector"},
 	} {

@@ -34,7 +34,7 @@ func (w *Witness) poll(node int, key, query string) (p oracle.Page, ok bool) {
 		}
 		item := oracle.Item{Topic: e.Topic, From: e.Offset, To: e.Offset, Cursor: e.Cursor}
 		if e.Gap != nil {
-			item = oracle.Item{Topic: e.Gap.Topic, From: e.Gap.From, To: e.Gap.To, Gap: true}
+			item = oracle.Item{Topic: e.Gap.Topic, From: e.Gap.From, To: e.Gap.To, Gap: true, FromUnknown: e.Gap.FromUnknown}
 			if w.options.Counts.gaps.Add(1); item.To == 0 {
 				w.options.Counts.unknownGaps.Add(1)
 			}

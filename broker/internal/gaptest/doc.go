@@ -6,6 +6,8 @@
 //	silent     an offset is neither delivered nor inside a gap
 //	after-gap  an offset is delivered after a gap that covered it
 //	false      a gap names an epoch of which the subscriber has missed nothing
+//	overstated a gap without from_unknown includes a delivered event
+//	vague      a gap of a named topic has from_unknown, although an event of its epoch was delivered and no quorum lost
 //	wrong      an event or a gap contradicts the log
 //	repeat     an event is delivered twice or out of order
 //	unwanted   an event precedes the subscriber's start
@@ -16,7 +18,7 @@
 //	bound      a full topic accepts a publish, or another one refuses it
 //	retained   a replica that has applied the log lacks an event that is not due, or has one that is
 //
-// Gaps may overlap and include delivered events. A gap may be needless only for events that a replica has removed ahead
+// Gaps may overlap, and with from_unknown include delivered events. A gap may be needless only for events that a replica has removed ahead
 // of its log, or that precede a lost quorum which the subscriber crosses. Only in such histories may a gap be late and
 // of unknown range. A start or removal from before peer protocol 7 may cause needless gaps too.
 //

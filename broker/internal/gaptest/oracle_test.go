@@ -209,8 +209,21 @@ func (o *oracle) receiveGap(g *protocol.Gap) {
 	if !o.imprecise && len(l.missing(lost, l.from)) == 0 && !slices.ContainsFunc(lost, func(e *event) bool { return o.isUncertain(l, e) }) {
 		fail("false", "gap %s %d-%d, but nothing of that epoch was missed", g.Topic, g.From, g.To)
 	}
+	o.checkStart(g, l, e)
 	for _, covered := range e.events[g.From-1 : g.To] {
 		l.reported[covered.id] = o.truth.serial
+	}
+}
+
+// checkStart checks that a gap says whether its start is known.
+func (o *oracle) checkStart(g *protocol.Gap, l *ledger, e *epoch) {
+	isDelivered := func(e *event) bool { return l.delivered[e.id] }
+	if !g.FromUnknown && slices.ContainsFunc(e.events[g.From-1:g.To], isDelivered) {
+		fail("overstated", "gap %s %d-%d includes a delivered event, without from_unknown", g.Topic, g.From, g.To)
+	}
+	named := len(o.selections) == 1 && slices.Equal(o.selections[0].matching(g.Topic), []string{g.Topic})
+	if g.FromUnknown && named && !o.crossesLostQuorum(l) && slices.ContainsFunc(e.events, isDelivered) {
+		fail("vague", "gap %s %d-%d has from_unknown, although the cursor holds the topic's offset", g.Topic, g.From, g.To)
 	}
 }
 

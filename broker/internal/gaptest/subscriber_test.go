@@ -117,7 +117,7 @@ func (s *subscriber) fetch(q request) (page broker.Batch, ok bool) {
 func (s *subscriber) receive(page broker.Batch) {
 	for _, item := range page.Items {
 		if g := item.Gap; g != nil {
-			s.world.print("gap %s %d-%d %s", g.Topic, g.From, g.To, g.Reason)
+			s.world.print("gap %s %d-%d %s%s", g.Topic, g.From, g.To, g.Reason, map[bool]string{true: " from_unknown"}[g.FromUnknown])
 			s.receiveGap(g)
 		} else {
 			s.world.print("%s %d", item.Event.Topic, item.Event.Offset)

@@ -58,7 +58,7 @@ func (p *Replica) NextOf(name string, after, upTo, seen uint64) (next uint64, ga
 
 func asGaps(lost []Gap) (gaps []protocol.Gap) {
 	for _, g := range lost {
-		gaps = append(gaps, protocol.Gap{Topic: g.Topic, Epoch: g.Epoch, From: g.From, To: g.To, Reason: g.Reason})
+		gaps = append(gaps, protocol.Gap{Topic: g.Topic, Epoch: g.Epoch, From: g.From, To: g.To, Reason: g.Reason, FromUnknown: g.FromUnknown})
 	}
 	return gaps
 }

@@ -90,7 +90,11 @@ func (a *Response) append(dst []byte) []byte {
 	for _, r := range a.Records {
 		dst = segment.AppendRecord(dst, r.Position, &r.Event)
 	}
-	return binary.AppendUvarint(a.Owed.Append(dst), a.Entry)
+	dst = binary.AppendUvarint(a.Owed.Append(dst), a.Entry)
+	for _, g := range a.Gaps { // nodes before protocol 10 ignore these
+		dst = append(dst, wire.Bit(g.FromUnknown))
+	}
+	return dst
 }
 
 func DecodeResponse(b []byte) (a Response, err error) {
@@ -122,6 +126,10 @@ func DecodeResponse(b []byte) (a Response, err error) {
 	r = wire.NewBinaryReader(rest)
 	if a.Owed = replica.ReadDeferral(r); len(r.Rest()) > 0 {
 		a.Entry = r.Uvarint()
+	}
+	told := len(r.Rest()) > 0 // an older node does not say whether it knows a gap's start
+	for i := range a.Gaps {
+		a.Gaps[i].FromUnknown = told && r.Byte() != 0 || !told && a.Gaps[i].To > 0
 	}
 	return a, r.Err()
 }

@@ -40,6 +40,18 @@ func TestRequestsAndResponsesComeBackAsTheyWere(t *testing.T) {
 	}
 }
 
+func TestAnOlderNodesGapsHaveNoKnownStart(t *testing.T) {
+	var sent Response
+	sent.Gaps = []replica.Gap{{Topic: "a", From: 1, To: 4, FromUnknown: true}, {Topic: "b", From: 3, To: 4}, {Topic: "c"}}
+	b := sent.append(nil)
+	for cut, want := range map[int][3]bool{0: {true, false, false}, 3: {true, true, false}} {
+		got, err := DecodeResponse(b[:len(b)-cut])
+		if g := got.Gaps; err != nil || [3]bool{g[0].FromUnknown, g[1].FromUnknown, g[2].FromUnknown} != want {
+			t.Errorf("without the last %d bytes: got %+v, %v, want FromUnknown = %v", cut, g, err, want)
+		}
+	}
+}
+
 func FuzzDecodeRemote(f *testing.F) {
 	f.Add((&remoteQuery{selectors: []string{"a"}}).append(nil))
 	f.Add((&Response{}).append(nil))

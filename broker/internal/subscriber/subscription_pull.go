@@ -1,6 +1,7 @@
 package subscriber
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/pushd/pushd/broker/internal/replica"
@@ -142,7 +143,7 @@ func (c *partitionCursor) pull(b *page) (end bool, err error) {
 		return false, err
 	}
 	c.owe(got.Owed)
-	gaps := got.Gaps
+	gaps := c.withUnknownStarts(got.Gaps)
 	for _, e := range got.Records {
 		if b.events <= 0 {
 			return false, nil // another node may return more than was asked for
@@ -203,7 +204,11 @@ func (c *partitionCursor) giveGap(gaps []replica.Gap, upTo, entry uint64, b *pag
 	}
 	r := c.reader
 	if r.options.has(failsOnGap) && !g.IsDeletionNotice() {
-		return protocol.EventsGone.Errorf("events %d to %d of %s are gone (%s); resume without on_gap=error, or use another start position", g.From, g.To, g.Topic, g.Reason)
+		from := fmt.Sprint(g.From)
+		if g.FromUnknown {
+			from = "up"
+		}
+		return protocol.EventsGone.Errorf("events %s to %d of %s are gone (%s); resume without on_gap=error, or use another start position", from, g.To, g.Topic, g.Reason)
 	}
 	if len(gaps) > 1 {
 		upTo = min(upTo, gaps[1].At-1)
@@ -221,9 +226,22 @@ func (c *partitionCursor) giveGap(gaps []replica.Gap, upTo, entry uint64, b *pag
 		return nil
 	}
 	b.gaps++
-	gap := &protocol.Gap{Topic: g.Topic, Epoch: g.Epoch, From: g.From, To: g.To, Reason: g.Reason}
+	gap := &protocol.Gap{Topic: g.Topic, Epoch: g.Epoch, From: g.From, To: g.To, Reason: g.Reason, FromUnknown: g.FromUnknown}
 	b.Items = append(b.Items, Item{Gap: gap, Cursor: r.cursorText()})
 	return nil
+}
+
+// withUnknownStarts returns the gaps of a read, marked where the subscriber may have received their first events. The
+// replica knows nothing of what removed selectors have delivered, and an older node calls every start unknown. The
+// cursor must not have moved yet, because it forgets the removed selectors that it passes.
+func (c *partitionCursor) withUnknownStarts(gaps []replica.Gap) []replica.Gap {
+	gaps = slices.Clone(gaps)
+	for i, g := range gaps {
+		seen, _ := c.Seen(g.Topic)
+		exact := g.To == 0 || seen > 0 && g.From == seen+1
+		gaps[i].FromUnknown = !exact && (g.FromUnknown || c.reader.removed.passed(c, g.Topic, 1))
+	}
+	return gaps
 }
 
 // allEnded reports whether the last read of each cursor has passed the end of its topics.
