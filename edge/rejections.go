@@ -64,6 +64,7 @@ func (s *Server) recordRequest(r *http.Request, who *auth.Principal, topic strin
 type batchRejections struct{ server *Server }
 
 func (b batchRejections) Record(r *http.Request, topic string, err error) {
+	b.server.metrics.Refused(api.ErrorOf(err).Code)
 	b.server.recordRequest(r, api.PrincipalOf(r), topic, err)
 }
 

@@ -215,7 +215,7 @@ func (n *Node) openEdge(run context.Context) error {
 		return err
 	}
 	n.revocations = revocations{n, time.Now(), auth}
-	n.sources.Log = n.log
+	n.sources.Log, n.sources.Topic = n.log, n.broker.Topic
 	n.sources.SetSources(n.cfg.Sources)
 	routes := func(p *api.Publishing) []api.Route { return append(n.pusher.Routes(p), n.sources.Route(p)) }
 	n.edge = edge.New(edge.Options{
