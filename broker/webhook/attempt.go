@@ -134,5 +134,8 @@ func (d *Dispatcher) gapHeader(e *endpoint, topic string, h http.Header) protoco
 	if ok {
 		h["Pushd-Gap"] = []string{fmt.Sprintf("%d-%d; reason=%s", g.From, g.To, g.Reason)}
 	}
+	if g.FromUnknown { // a header of its own, because receivers parse the other one
+		h["Pushd-Gap-From-Unknown"] = []string{"true"}
+	}
 	return g
 }

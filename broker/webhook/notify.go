@@ -138,7 +138,7 @@ func (d *Dispatcher) noteGaps(n *reader, gaps []protocol.Gap) {
 // mergeGaps returns two gaps of a topic as one if they touch, otherwise the later one.
 func mergeGaps(a, b protocol.Gap) protocol.Gap {
 	if gapsTouch(a, b) {
-		b.From, b.To = min(a.From, b.From), max(a.To, b.To)
+		b.From, b.To, b.FromUnknown = min(a.From, b.From), max(a.To, b.To), a.FromUnknown || b.FromUnknown
 	}
 	return b
 }

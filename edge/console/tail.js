@@ -159,7 +159,7 @@ export class Tail {
         }
         this.#receive(entryOf(event));
       },
-      onGap: ({ topic, from, to, reason }) => this.#receive({ text: `Gap in ${topic} (${reason})${to ? `: offsets ${from} to ${to}` : ""}`, size: 0 }),
+      onGap: ({ topic, from, to, reason, from_unknown }) => this.#receive({ text: `Gap in ${topic} (${reason})${to ? `: offsets ${from_unknown ? "up" : from} to ${to}` : ""}`, size: 0 }),
       onError: (err) => {
         this.error = err;
         this.changed();
