@@ -26,14 +26,15 @@ func (u *consoleUser) usesPolicies() {
 	u.fills("Max events", "unlimited")
 	u.fills("Max size", "1GiB")
 	u.fills("Presence", "off")
+	u.fills("When full", "reject")
 	u.presses("Save", `max_age "soon"`)
 	u.fills("Max age", "30d")
-	u.presses("Save", wide+" 30d unlimited 1 GiB off")
+	u.presses("Save", wide+" 30d unlimited 1 GiB off reject")
 
 	u.presses("Add policy…")
 	u.fills("Topic or pattern", narrow)
 	u.fills("Max age", "7d")
-	u.presses("Save", narrow+" 7d unlimited 1 GiB off")
+	u.presses("Save", narrow+" 7d unlimited 1 GiB off reject")
 
 	u.cancels("Edit "+wide, "Currently 30d")
 	u.presses("Edit "+wide, "Currently 30d")
@@ -44,8 +45,10 @@ func (u *consoleUser) usesPolicies() {
 	u.fills("Presence", "log")
 	u.presses("Save", "would lower the limit in force")
 	u.fills("Max events", "")
-	u.presses("Save", wide+" 90d unlimited 2 GiB log")
+	u.presses("Save", wide+" 90d unlimited 2 GiB log drop")
 
+	u.cancels("Delete "+narrow, "The next policy drops unfinished events")
+	u.asks(http.MethodPut, "/v1/policies/"+narrow, `{"max_age":"7d","max_events":"unlimited"}`)
 	u.presses("Delete "+narrow, "No limit is lowered.")
 	u.presses("Delete policy", "Deleted the policy for "+narrow)
 	u.cancels("Delete "+wide, "Max age drops from 90d to 24h (default).")
@@ -61,7 +64,7 @@ func randomPolicy(r *rand.Rand) protocol.Policy {
 	return protocol.Policy{
 		Pattern:   strings.TrimPrefix(pick("", "", "a", "*", "$a")+pick("", ".a", ".b", ".*")+pick(".a", ".b", ".*", ".**"), "."),
 		MaxAge:    pick("", "1.5h", "1h31m", "1500m", "90000ms", "720h", "876000h", "900000h"),
-		MaxEvents: r.Uint64N(4) * 6000, MaxBytes: r.Uint64N(4) * 40 << 20, Presence: pick("", "off", "log"),
+		MaxEvents: r.Uint64N(4) * 6000, MaxBytes: r.Uint64N(4) * 40 << 20, Presence: pick("", "off", "log"), WhenFull: pick("", "", protocol.WhenFullReject),
 	}
 }
 

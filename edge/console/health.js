@@ -65,14 +65,14 @@ export function webhookFindings(webhooks, now) {
   return findings;
 }
 
-/** A consumer has a state reason only while nobody pulls its events, or they wait at a limit or approach retention. @param {Consumer[]} consumers @returns {Finding[]} */
+/** A consumer has a state reason only while its events are stuck, wait at a limit, fill a topic or approach retention. @param {Consumer[]} consumers @returns {Finding[]} */
 export function consumerFindings(consumers) {
   const behind = consumers.filter((c) => c.state_reason), rest = behind.splice(MAX_WEBHOOK_FINDINGS);
   /** @type {Finding[]} */
   const findings = behind.map((c) => ({
     level: "warn", title: `Consumer is behind: ${c.name}`, href: "#/consumers/" + encodeURIComponent(c.name), detail: `Reason: ${c.state_reason}.`,
-    impact: `${count(c.lag.events, "event")} waiting, ${count(c.leased, "event")} leased. Waiting events are dead-lettered before retention removes them.`,
-    remedy: "Fix or add workers, or raise the topics' retention on the Policies page.",
+    impact: `${count(c.lag.events, "event")} waiting, ${count(c.leased, "event")} leased. A topic that fills with unfinished events refuses publishes.`,
+    remedy: "Open the consumer to see each event's worker and error. Restart, fix or add workers, or delete the consumer if it is unused.",
   }));
   if (rest.length) findings.push({ level: "warn", title: `${count(rest.length, "more consumer is", "more consumers are")} behind`, href: "#/consumers" });
   const dead = consumers.filter((c) => c.dead_letters), more = dead.splice(MAX_WEBHOOK_FINDINGS);

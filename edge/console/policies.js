@@ -1,6 +1,6 @@
 // The policies page, and the dialogs that change a policy without lowering a limit that the user did not name.
 import { api, ask, button, bytes, h, notify, number, put, repeat, table } from "./page.js";
-import { DEFAULTS, LIMITS, UNLIMITED, inherit, limitOf, loweredByDeleting } from "./retention.js";
+import { DEFAULTS, LIMITS, UNLIMITED, defaultsOf, endsRejecting, inherit, limitOf, loweredByDeleting } from "./retention.js";
 
 /** @import { Limit, Policy } from "./retention.js" */
 
@@ -17,8 +17,9 @@ const listPolicies = async () => (await api("/v1/policies")).policies;
 export function show(main, { signal }) {
   const list = h("div");
   /** @returns {Promise<void>} */
-  const load = async () => put(list, table("Policies", ["Pattern", ...Object.values(LABELS), "Presence", ""], (await listPolicies()).map(({ pattern = "", ...policy }) => [
-    h("code", {}, pattern), ...LIMITS.map((name) => h(policy[name] ? "span" : "span.quiet", {}, formatLimit(policy, name), !policy[name] && " (default)")), policy.presence || DEFAULTS.presence,
+  const load = async () => put(list, table("Policies", ["Pattern", ...Object.values(LABELS), "Presence", "When full", ""], (await listPolicies()).map(({ pattern = "", ...policy }) => [
+    h("code", {}, pattern), ...LIMITS.map((name) => h(policy[name] ? "span" : "span.quiet", {}, formatLimit({ ...policy, pattern }, name), !policy[name] && " (default)")),
+    policy.presence || DEFAULTS.presence, policy.when_full || DEFAULTS.when_full,
     h("span.actions", {},
       button("Edit…", () => editPolicy(pattern).then(load), { "aria-label": `Edit ${pattern}…` }),
       button("Delete…", () => deletePolicy(pattern).then(load), { danger: true, "aria-label": `Delete ${pattern}…` })),
@@ -30,7 +31,7 @@ export function show(main, { signal }) {
 
 /** @param {Policy} policy @param {Limit} name @returns {string} */
 function formatLimit(policy, name) {
-  const amount = limitOf(policy, name);
+  const amount = limitOf(policy, name, defaultsOf(policy));
   if (amount === UNLIMITED[name]) return "unlimited";
   if (name !== "max_age") return name === "max_bytes" ? bytes(amount) : number(amount);
   return amount > DAY_MS && amount % DAY_MS === 0 ? `${amount / DAY_MS}d` : policy.max_age || DEFAULTS.max_age;
@@ -52,6 +53,10 @@ export async function editPolicy(pattern) {
       ...(current ? [] : [{ name: "pattern", label: "Topic or pattern", required: true, placeholder: "orders.**" }]),
       ...LIMITS.map((name) => ({ name, label: LABELS[name], hint: `${current ? `Currently ${formatLimit(current, name)}. ` : ""}Examples: ${EXAMPLES[name]}, unlimited, default` })),
       { name: "presence", label: "Presence", options: [["", current ? `unchanged (${current.presence || DEFAULTS.presence})` : "unchanged"], "on", "off", "log"] },
+      {
+        name: "when_full", label: "When full", options: [["", current ? `unchanged (${current.when_full || DEFAULTS.when_full})` : "unchanged"], "drop", "reject"],
+        hint: "At a count or size set here, drop removes events that a consumer has not finished. Reject keeps them and refuses publishes.",
+      },
     ],
     run: (/** @type {Record<string, string>} */ values) => savePolicy(pattern || values.pattern.trim(), values),
   });
@@ -63,7 +68,7 @@ async function savePolicy(pattern, values) {
   if (/^\.*$/.test(pattern)) throw new Error("Enter a topic or pattern, such as orders.**."); // URLs drop dot segments
   /** @type {Record<string, string|number|undefined>} */
   const body = inherit(await listPolicies(), pattern);
-  for (const name of [...LIMITS, "presence"]) {
+  for (const name of [...LIMITS, "presence", "when_full"]) {
     const kept = body[name];
     body[name] = values[name].trim() || (typeof kept === "number" ? Math.min(kept, Number.MAX_SAFE_INTEGER) : kept);
   }
@@ -72,8 +77,12 @@ async function savePolicy(pattern, values) {
 
 /** @param {string} pattern */
 async function deletePolicy(pattern) {
-  const effect = async () => loweredByDeleting(await listPolicies(), pattern)
-    .map(({ name, from, to }) => `${LABELS[name]} drops from ${formatLimit(from, name)} to ${formatLimit(to, name)} (${to.pattern ?? "default"}).`);
+  const effect = async () => {
+    const policies = await listPolicies();
+    const limits = loweredByDeleting(policies, pattern)
+      .map(({ name, from, to }) => `${LABELS[name]} drops from ${formatLimit(from, name)} to ${formatLimit(to, name)} (${to.pattern ?? "default"}).`);
+    return endsRejecting(policies, pattern) ? [...limits, "The next policy drops unfinished events instead of refusing publishes."] : limits;
+  };
   const lowered = await effect();
   const deleted = await ask({
     title: `Delete the policy for ${pattern}?`, danger: true, action: "Delete policy",

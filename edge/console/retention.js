@@ -1,19 +1,24 @@
 // Policy precedence and inheritance. It mirrors the Go package protocol/retention; a test compares the two.
 
-/** @typedef {{pattern?: string, max_age?: string, max_events?: number, max_bytes?: number, presence?: string}} Policy */
+/** @typedef {{pattern?: string, max_age?: string, max_events?: number, max_bytes?: number, presence?: string, when_full?: string}} Policy */
 /** @typedef {"max_age"|"max_events"|"max_bytes"} Limit */
 
 /** @type {Limit[]} */
 export const LIMITS = ["max_age", "max_events", "max_bytes"];
-export const DEFAULTS = { max_age: "24h", max_events: 10000, max_bytes: 64 << 20, presence: "on" };
+export const DEFAULTS = { max_age: "24h", max_events: 10000, max_bytes: 64 << 20, presence: "on", when_full: "drop" };
 export const UNLIMITED = { max_age: 876000 * 3600000, max_events: Number.MAX_SAFE_INTEGER, max_bytes: Number.MAX_SAFE_INTEGER };
 
 /** @type {Record<string, number>} */
 const UNIT_MS = { h: 3600000, m: 60000, s: 1000, ms: 1, us: 1e-3, "\u00b5s": 1e-3, "\u03bcs": 1e-3, ns: 1e-6 };
 
-/** Returns a limit in force, in milliseconds, events or bytes. @param {Policy} policy @param {Limit} name */
-export function limitOf(policy, name) {
-  const value = policy[name] || DEFAULTS[name];
+/** @param {Policy} policy @returns {Record<Limit, string|number>} */
+export function defaultsOf({ pattern }) {
+  return pattern?.startsWith("$consumer.dead.") ? { max_age: "336h", max_events: UNLIMITED.max_events, max_bytes: 1 << 30 } : DEFAULTS;
+}
+
+/** Returns a limit in force, in milliseconds, events or bytes. @param {Policy} policy @param {Limit} name @param {Record<Limit, string|number>} defaults */
+export function limitOf(policy, name, defaults = DEFAULTS) {
+  const value = policy[name] || defaults[name];
   const amount = typeof value === "number" ? value : [...value.matchAll(/([\d.]+)([^\d.]+)/g)].reduce((ms, [, n, unit]) => ms + Number(n) * UNIT_MS[unit], 0);
   return Math.min(amount, UNLIMITED[name]);
 }
@@ -23,6 +28,7 @@ export function inherit(policies, pattern) {
   const overridden = governing(policies, pattern), inherited = { ...overridden.at(-1), pattern };
   for (const policy of overridden) {
     for (const name of LIMITS) if (limitOf(policy, name) > limitOf(inherited, name)) Object.assign(inherited, { [name]: policy[name] });
+    if (policy.when_full === "reject") inherited.when_full = "reject";
   }
   return inherited;
 }
@@ -38,6 +44,12 @@ export function loweredByDeleting(policies, pattern) {
     for (const policy of successors) if (limitOf(policy, name) < limitOf(to, name)) to = policy;
     return to === from ? [] : [{ name, from, to }];
   });
+}
+
+/** Reports whether deleting a pattern's policy lets another one drop unfinished events. @param {Policy[]} policies @param {string} pattern */
+export function endsRejecting(policies, pattern) {
+  const drops = (/** @type {Policy} */ p) => p.when_full !== "reject" && Boolean(p.max_events || p.max_bytes);
+  return inherit(policies, pattern).when_full === "reject" && governing(policies.filter((p) => p.pattern !== pattern), pattern).some(drops);
 }
 
 /** The policies in force for the topics that pattern would govern. The last covers them all. @param {Policy[]} policies @param {string} pattern @returns {Policy[]} */

@@ -21,7 +21,6 @@ import (
 	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/cmd/pushd/internal/peercall"
-	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/protocol/internode"
 )
@@ -125,17 +124,15 @@ func (w *webhooks) Change(ctx context.Context, c catalog.Command) error {
 	if _, err := w.n.control.Now(); err != nil { // the command may contain a date
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, changeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	holds := w.changesHolds(c)
-	index, err := w.n.catalog.Change(limited, c)
+	index, err := w.n.catalog.Change(ctx, c)
 	if err != nil || !holds {
 		return err
 	}
-	if err := broker.RetentionOf(w.n.broker).Propagate(ctx, index); err != nil {
-		return protocol.OutcomeUnknown.Errorf("the consumer is stored, but some partitions may not keep its events yet; repeat the request (%v)", err)
-	}
-	return nil
+	// It ends with the lease of a catalog view. It must not end sooner, because a repeated request finds nothing to change.
+	return broker.RetentionOf(w.n.broker).Propagate(context.WithoutCancel(ctx), index)
 }
 
 // changesHolds reports whether a command creates a consumer or changes its topics, in a cluster that keeps unfinished events.
