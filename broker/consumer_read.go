@@ -85,6 +85,9 @@ func (x Expiry) OlderThan(age time.Duration) uint64 { return x.p.OlderThan(age) 
 // Removals are recorded only while the partition has consumers.
 func (x Expiry) TakeRemoved() []Place { return placesOf(x.p.TakeRemoved()) }
 
+// Holds reports whether the partition keeps the events that consumers have not finished. Once it does, it always will.
+func (x Expiry) Holds() bool { return x.p.Policies().Holds() }
+
 // Crowded reports whether a topic's events from the oldest unfinished one onward have reached three quarters of the bound
 // at which it is full. If so, it returns the position of that event, and their number. It is cheap for other topics.
 func (x Expiry) Crowded(topic string) (oldest, events uint64, ok bool) { return x.p.Crowded(topic) }

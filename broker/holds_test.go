@@ -15,8 +15,9 @@ import (
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/protocol"
-	"github.com/pushd/pushd/protocol/retention"
 )
+
+const defaultEvents = 10_000
 
 var workers = catalog.ConsumerID("workers", "1")
 
@@ -103,7 +104,7 @@ func TestDefaultLimitsRemoveOnlyFinishedEventsAtTheNextPublish(t *testing.T) {
 		f.finish(1, 16_001)
 		f.add("jobs", 1)
 		time.Sleep(time.Second)
-		f.wantFirst("jobs", 16_002-retention.DefaultEvents+1)
+		f.wantFirst("jobs", 16_002-defaultEvents+1)
 	})
 }
 
@@ -217,7 +218,7 @@ func TestTheBoundOfBytesCountsFromTheOldestUnfinishedEvent(t *testing.T) {
 }
 
 func TestTheBoundIsOneGiBUnlessAPolicySetsASize(t *testing.T) {
-	const none, gib = retention.UnlimitedCount, 1 << 30
+	const none, gib = 1<<53 - 1, 1 << 30
 	inHeldFixture(t, []string{"jobs.*"}, func(t *testing.T, f *viewFixture) {
 		f.put(protocol.Policy{Pattern: "jobs.large", MaxBytes: 10 * gib})
 		f.put(rejecting("jobs.any", none, 0))
@@ -238,7 +239,7 @@ func TestTheBoundIsOneGiBUnlessAPolicySetsASize(t *testing.T) {
 func TestNothingIsHeldBeyondItsLimitsWhileTheDiskIsShortOfSpace(t *testing.T) {
 	inHeldFixture(t, []string{"jobs.*"}, func(t *testing.T, f *viewFixture) {
 		f.p.NoteSpace(199, 100)
-		f.wantStored("jobs.a", retention.DefaultEvents+5, retention.DefaultEvents)
+		f.wantStored("jobs.a", defaultEvents+5, defaultEvents)
 		f.wantStored("jobs.b", 5, 5)
 		f.wantRisk("while the disk is short of space")
 		f.p.NoteSpace(200, 100)
@@ -279,7 +280,7 @@ func TestDeadLettersOfConsumersAreKeptForTwoWeeks(t *testing.T) {
 			f.wantFirst(dead, step.first)
 			f.wantFirst(limited, step.rest)
 		}
-		if got := f.catalog.Load().PolicyInForce(dead); got.MaxAge != "336h" || got.MaxBytes != 1<<30 || got.MaxEvents != retention.UnlimitedCount {
+		if got := f.catalog.Load().PolicyInForce(dead); got.MaxAge != "336h" || got.MaxBytes != 1<<30 || got.MaxEvents != 1<<53-1 {
 			t.Errorf("got %+v in force, want 14 days and 1 GiB", got)
 		}
 	})

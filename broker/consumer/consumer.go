@@ -42,6 +42,7 @@ type OpenEvent struct {
 	First    int64  // milliseconds since 1970 of the first of them; 0: none
 	Next     int64  // milliseconds since 1970 when to try again
 	Tries    uint64 // all attempts, those under way included; at least Attempts
+	Backoff  bool   // Next is the end of a backoff, and not of an explicit delay; only in a partition with holds
 	Finished bool   // in a partial state: the event is no longer open
 }
 
@@ -79,6 +80,10 @@ const (
 	maxConsumerState = 1 << 20 // bytes
 )
 
+// ReservedOpenEvents is how many events a parallel consumer may have open beyond [MaxOpenEvents], one for each topic. Only
+// a partition with holds, which nodes below peer protocol 10 cannot read, stores such a state.
+const ReservedOpenEvents = 512
+
 // flags of an encoded OpenEvent.
 const (
 	openTopic = 1 << iota // a topic follows
@@ -94,8 +99,11 @@ const (
 )
 
 // statusBits is how far the encoded number of tries is shifted. Nodes of older releases store an HTTP status in the
-// bits below, which no node reads.
-const statusBits = 10
+// bits below, which no node reads. statusBackoff is no HTTP status.
+const (
+	statusBits    = 10
+	statusBackoff = 1
+)
 
 // AppendState writes the binary form.
 func AppendState(dst []byte, s *State) []byte {
@@ -120,7 +128,7 @@ func appendOpenEvent(dst []byte, o *OpenEvent, last uint64) []byte {
 		dst = wire.AppendBytes(dst, o.Topic)
 	}
 	if o.Tries > 0 {
-		dst = wire.AppendUvarints(dst, o.Attempts, uint64(o.First), uint64(o.Next), o.Tries<<statusBits)
+		dst = wire.AppendUvarints(dst, o.Attempts, uint64(o.First), uint64(o.Next), o.Tries<<statusBits|statusBackoff*uint64(wire.Bit(o.Backoff)))
 	}
 	return dst
 }
@@ -153,7 +161,7 @@ func ReadState(b []byte) (s State, err error) {
 func readState(r *wire.BinaryReader) (s State, err error) {
 	s.Floor, s.Until, s.Hold, s.Failing = r.Uvarint(), r.Uvarint(), int64(r.Uvarint()), int64(r.Uvarint())
 	last := uint64(0)
-	for range r.Count(MaxOpenEvents, 2) {
+	for range r.Count(MaxOpenEvents+ReservedOpenEvents, 2) {
 		flags := r.Byte()
 		o := OpenEvent{Position: last + r.Uvarint(), Finished: flags&openFinished != 0}
 		if o.Position <= last {
@@ -164,7 +172,8 @@ func readState(r *wire.BinaryReader) (s State, err error) {
 		}
 		if flags&openTried != 0 {
 			o.Attempts, o.First, o.Next = r.Uvarint(), int64(r.Uvarint()), int64(r.Uvarint())
-			o.Tries = max(o.Attempts, r.Uvarint()>>statusBits)
+			tries := r.Uvarint()
+			o.Tries, o.Backoff = max(o.Attempts, tries>>statusBits), tries%(1<<statusBits) == statusBackoff
 		}
 		s.Open = append(s.Open, o)
 		last = o.Position

@@ -7,8 +7,10 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/progress"
 	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/internode"
 )
 
 func describeConsumer(w *catalog.Webhook) protocol.Consumer {
@@ -62,9 +64,10 @@ func (c Consumers) inspect(ctx context.Context, w *catalog.Webhook) (protocol.Co
 	}
 	list, v.DeadLetters = append(list, redelivering), dead.Events
 	var risk, limit string
+	maxOpen := progress.MaxOpen(w.Spec.Ordering == orderingParallel && internode.Level(c.d.options.Protocol).Has(internode.Holds))
 	for _, info := range list {
 		v.Leased += info.Leased
-		risk, limit = cmp.Or(risk, info.Risk), cmp.Or(limit, limitReached(info))
+		risk, limit = cmp.Or(risk, info.Risk), cmp.Or(limit, limitReached(info, maxOpen))
 	}
 	if risk != "" {
 		risk += "; add workers, or raise the limit with 'pushctl policies set'"
@@ -229,7 +232,7 @@ func (s *ConsumerStats) add(e *endpoint, waiting int) {
 		s.Leases += n.Held
 		info := n.lead.backlogs.byID[n.id]
 		s.Lag += int(info.Events - min(info.Events, n.excludedEvents()))
-		risk, limit = risk || info.Risk != "", limit || limitReached(info) != ""
+		risk, limit = risk || info.Risk != "", limit || limitReached(info, progress.MaxOpen(!n.Ordered && n.lead.holds)) != ""
 	}
 	s.WaitingPulls += waiting
 	if risk {

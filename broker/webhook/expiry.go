@@ -44,6 +44,9 @@ func (x *expirer) partition() *broker.Partition { return x.d.broker.Partition(x.
 
 // startIfDue does the partition's periodic work, and starts a pass unless one is running. d.mu is held.
 func (x *expirer) startIfDue(now time.Time) {
+	if len(x.lead.readers) > 0 {
+		x.lead.noteHolds()
+	}
 	x.lead.lapse(x.d.now())
 	x.lead.measure(now)
 	if x.running || now.Before(x.next) {

@@ -29,6 +29,7 @@ type leadership struct {
 	version  int    // raised whenever the matcher gets other readers
 	position uint64 // new events were offered up to here
 	loaded   bool   // the replicated state has been taken over
+	holds    bool   // the partition keeps unfinished events, so no older node reads its log
 	draining int    // changes of leader that are under way
 	inFlight int
 	due      int64 // the earliest of the readers' leases.due

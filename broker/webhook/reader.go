@@ -50,6 +50,7 @@ type reader struct {
 func newReader(e *endpoint, l *leadership, c consumer.Consumer, ordered bool, now time.Time) *reader {
 	n := &reader{endpoint: e, lead: l, id: c.ID, epoch: c.Epoch, until: c.State.Until, floor: c.State.Floor}
 	n.Reader = progress.Reader{Log: n, Owner: n, Ordered: ordered, Leasing: e.pull != nil}
+	l.noteHolds()
 	n.Restore(&c.State, now.UnixMilli(), rand.Uint64())
 	if n.Leasing {
 		n.leases = &leases{gaps: c.State.Gaps}
@@ -66,11 +67,16 @@ func newReader(e *endpoint, l *leadership, c consumer.Consumer, ordered bool, no
 	return n
 }
 
+// noteHolds looks whether the partition has begun to keep unfinished events. d.mu is held.
+func (l *leadership) noteHolds() {
+	l.holds = l.holds || broker.ExpiryOf(l.d.broker.Partition(l.partition)).Holds()
+}
+
 // Settings implements [progress.Owner]. Streams wait for the upgrade, since an older leader delivers one event of a
 // stream at a time.
 func (n *reader) Settings() progress.Settings {
 	e := n.endpoint
-	s := progress.Settings{MaxAttempts: e.hook.Spec.MaxAttempts, ReadAhead: pullReadAhead, Rejecting: e.breaker.rejecting, Streams: n.lead.d.sharing}
+	s := progress.Settings{MaxAttempts: e.hook.Spec.MaxAttempts, ReadAhead: pullReadAhead, Rejecting: e.breaker.rejecting, Streams: n.lead.d.sharing, Holds: n.lead.holds}
 	if !n.Leasing {
 		s.ReadAhead = max(minReadAhead, 2*e.hook.Spec.Concurrency)
 	}
@@ -187,12 +193,12 @@ func (n *reader) describe(s consumer.State) consumer.State {
 }
 
 // limitReached says why a partition's new events wait, and returns "" if they do not.
-func limitReached(info broker.ConsumerInfo) string {
+func limitReached(info broker.ConsumerInfo, maxOpen int) string {
 	switch {
 	case info.Leased >= progress.MaxLeases:
 		return fmt.Sprintf("new events wait: a partition has reached its limit of %d leases", progress.MaxLeases)
-	case info.Leased+info.Retrying >= consumer.MaxOpenEvents:
-		return fmt.Sprintf("new events wait: a partition has reached its limit of %d events that await a retry or are in progress", consumer.MaxOpenEvents)
+	case info.Leased+info.Retrying >= maxOpen:
+		return fmt.Sprintf("new events wait: a partition has reached its limit of %d events that await a retry or are in progress", maxOpen)
 	case info.Retrying > progress.ManyFailures, info.Leased+info.Retrying >= progress.OpenForAll:
 		return fmt.Sprintf("%d events of a partition await a retry, so newer events of their topics may wait; other topics continue", info.Retrying)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/progress"
 	"github.com/pushd/pushd/broker/internal/signing"
 	"github.com/pushd/pushd/protocol"
 )
@@ -187,7 +188,7 @@ func (d *Dispatcher) inspect(ctx context.Context, w *catalog.Webhook) (protocol.
 	case v.State == protocol.WebhookActive && failing != 0:
 		v.StateReason = "requests have failed since " + time.UnixMilli(failing).UTC().Format(time.RFC3339) + "; retrying with backoff"
 	}
-	if limit := limitReached(fullest); limit != "" {
+	if limit := limitReached(fullest, progress.MaxOpen(false)); limit != "" {
 		v.StateReason = strings.TrimPrefix(v.StateReason+"; "+limit, "; ")
 	}
 	t, err := newTarget(w, d.node.Key())

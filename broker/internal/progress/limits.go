@@ -9,7 +9,7 @@ import (
 // MaxLeases is the limit of one reader.
 const MaxLeases = 1024
 
-// How the topics of a parallel reader share its open events. A topic always gets one, up to consumer.MaxOpenEvents. It
+// How the topics of a parallel reader share its open events. A topic always gets one, up to MaxOpen. It
 // gets more only while fewer than these are open.
 const (
 	ManyFailures = 1024                         // a reader with more failed events is crowded

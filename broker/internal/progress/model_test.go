@@ -57,7 +57,7 @@ func (w *world) Follow(topic string, after, _ uint64) (next, before uint64) {
 }
 
 func (w *world) Settings() Settings {
-	return Settings{MaxAttempts: modelAttempts, ReadAhead: 32, Streams: true}
+	return Settings{MaxAttempts: modelAttempts, ReadAhead: 32, Streams: true, Holds: true}
 }
 
 func (w *world) LapseAt(at int64) {
@@ -203,7 +203,7 @@ func (w *world) check() (unfinished int) {
 			failed++
 		}
 	}
-	if len(r.Open) > consumer.MaxOpenEvents || r.Held != leased || r.Failed() != failed || len(r.Ready)+len(r.Waiting)+leased != len(r.Open) {
+	if len(r.Open) > MaxOpen(!w.ordered) || r.Held != leased || r.Failed() != failed || len(r.Ready)+len(r.Waiting)+leased != len(r.Open) {
 		w.Fatalf("%d open, %d ready, %d waiting; %d leased, counted as %d; %d failed, counted as %d", len(r.Open), len(r.Ready), len(r.Waiting), leased, r.Held, failed, r.Failed())
 	}
 	return unfinished
@@ -271,5 +271,63 @@ func TestASkewedClockDelaysARetryByNoMoreThanItsStep(t *testing.T) {
 		if due := r.NextRetry() - now; due > 21_600 {
 			t.Errorf("clock off by %v: due in %d ms, want at most 21,600", skew, due)
 		}
+	}
+}
+
+// crowdedWorld returns a consumer with a long backlog in one topic, whose oldest events have failed or are leased.
+func crowdedWorld(t *testing.T) *world {
+	w := &world{T: t, random: rand.New(rand.NewPCG(1, 1)), burst: 100, now: 1e6, jobs: slices.Repeat([]job{{topic: "hot"}}, 5000)}
+	w.stored = consumer.Set{"c": {State: consumer.AppendState(nil, &consumer.State{})}}
+	w.failOver()
+	for w.r.Failed() < ManyFailures-100 {
+		w.pull()
+		w.failAll(time.Hour)
+	}
+	for w.pull()+w.pull() > 0 {
+	}
+	return w
+}
+
+func (w *world) failAll(delay time.Duration) {
+	for _, l := range w.held {
+		w.r.Nack(w.r.Open[l.position], delay, w.now)
+		w.jobs[l.position].until = 0
+	}
+	w.held = nil
+}
+
+func TestLeasesThatFailAtOnceLeaveAnEventToEachOf512Topics(t *testing.T) {
+	w := crowdedWorld(t)
+	w.failAll(time.Hour)
+	for i := range 511 {
+		w.jobs = append(w.jobs, job{topic: fmt.Sprint("cold", i)})
+		if got := w.pull(); got != 1 {
+			t.Fatalf("topic %d: got %d events beside %d failed ones, want 1", i, got, w.r.Failed())
+		}
+		w.failAll(time.Hour)
+	}
+	open := len(w.r.Open)
+	w.save()
+	if w.failOver(); len(w.r.Open) != open {
+		t.Errorf("got %d open events after a failover, want %d", len(w.r.Open), open)
+	}
+}
+
+func TestANewLeaderEndsBackoffsButNoDelay(t *testing.T) {
+	w := crowdedWorld(t)
+	delayed := w.r.Failed()
+	for _, l := range w.held {
+		w.r.Open[l.position].Attempts++ // so that the backoff outlasts the wait for a probe
+		w.r.Open[l.position].Tries++
+	}
+	w.failAll(-1)
+	w.save()
+	w.failOver()
+	w.now += ProbePeriod.Milliseconds()
+	if w.r.Lapse(w.now); len(w.r.Ready) != 1 {
+		t.Fatalf("got %d ready events, want one probe", len(w.r.Ready))
+	}
+	if w.r.Acknowledge(w.r.Pop(0)); len(w.r.Waiting) != delayed {
+		t.Errorf("got %d waiting events, want the %d that are delayed", len(w.r.Waiting), delayed)
 	}
 }

@@ -35,6 +35,7 @@ type Settings struct {
 	ReadAhead   int  // events to keep at hand
 	Rejecting   bool // a webhook's endpoint has rejected an event
 	Streams     bool // a parallel reader may begin streams
+	Holds       bool // the partition has the format with holds, in which a consumer's state has a reserve and marks backoffs
 }
 
 // Reader is the working form of a [consumer.State]. Set Log, Owner, Ordered and Leasing, and call [Reader.Restore].
@@ -91,7 +92,16 @@ func (r *Reader) readAhead() (wanted, has int) {
 // Room returns how many more events the reader takes.
 func (r *Reader) Room() int {
 	wanted, has := r.readAhead()
-	return min(consumer.MaxOpenEvents-len(r.Open), wanted-has)
+	return min(MaxOpen(r.Leasing && !r.Ordered && r.Owner.Settings().Holds)-len(r.Open), wanted-has)
+}
+
+// MaxOpen returns the limit of a reader's open events. A parallel consumer needs the reserve, because all its leases can
+// fail at once beside [ManyFailures] retries.
+func MaxOpen(reserve bool) int {
+	if reserve {
+		return consumer.MaxOpenEvents + consumer.ReservedOpenEvents
+	}
+	return consumer.MaxOpenEvents
 }
 
 // Offer takes the next event of the reader's topics. It returns false if there is no room.

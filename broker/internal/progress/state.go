@@ -32,7 +32,11 @@ func (r *Reader) Restore(s *consumer.State, now int64, seed uint64) {
 			r.hold(it, next)
 		default:
 			r.Postpone(it, next, now)
+			it.Backoff = o.Backoff && next > now
 		}
+	}
+	if slices.ContainsFunc(r.Waiting, func(it *Item) bool { return it.Backoff }) {
+		r.planProbe(now)
 	}
 }
 
@@ -69,13 +73,13 @@ func (r *Reader) Unsaved() { r.touched = nil }
 
 // stateOf returns a state that lists only some events.
 func (r *Reader) stateOf(positions iter.Seq[uint64]) consumer.State {
-	s := consumer.State{Floor: r.ReadUpTo()}
+	s, marksBackoffs := consumer.State{Floor: r.ReadUpTo()}, r.Leasing && r.Owner.Settings().Holds
 	for _, position := range slices.Sorted(positions) {
 		o := consumer.OpenEvent{Position: position, Finished: true}
 		if it := r.Open[position]; it != nil {
 			o = consumer.OpenEvent{Position: position, Attempts: uint64(it.Attempts), Tries: uint64(it.Tries)}
 			if it.Attempts > 0 || r.Leasing {
-				o.First, o.Next = it.First, it.Next
+				o.First, o.Next, o.Backoff = it.First, it.Next, it.Backoff && marksBackoffs
 			}
 			if it.Stream {
 				o.Topic = it.Topic
