@@ -53,6 +53,9 @@ func newReader(e *endpoint, l *leadership, c consumer.Consumer, ordered bool, no
 	l.noteHolds()
 	n.Restore(&c.State, now.UnixMilli(), rand.Uint64())
 	if n.Leasing {
+		for i, g := range c.State.Gaps {
+			c.State.Gaps[i].FromUnknown = g.To > 0 // the state does not say, and a lower bound is always true
+		}
 		n.leases = &leases{gaps: c.State.Gaps}
 	}
 	for _, it := range n.Open {

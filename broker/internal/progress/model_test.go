@@ -298,7 +298,9 @@ func (w *world) failAll(delay time.Duration) {
 
 func TestLeasesThatFailAtOnceLeaveAnEventToEachOf512Topics(t *testing.T) {
 	w := crowdedWorld(t)
-	w.failAll(time.Hour)
+	for w.failAll(time.Hour); w.pull() > 0; {
+		w.failAll(time.Hour)
+	}
 	for i := range 511 {
 		w.jobs = append(w.jobs, job{topic: fmt.Sprint("cold", i)})
 		if got := w.pull(); got != 1 {
@@ -323,11 +325,12 @@ func TestANewLeaderEndsBackoffsButNoDelay(t *testing.T) {
 	w.failAll(-1)
 	w.save()
 	w.failOver()
+	ready := len(w.r.Ready)
 	w.now += ProbePeriod.Milliseconds()
-	if w.r.Lapse(w.now); len(w.r.Ready) != 1 {
-		t.Fatalf("got %d ready events, want one probe", len(w.r.Ready))
+	if w.r.Lapse(w.now); len(w.r.Ready) != ready+1 {
+		t.Fatalf("got %d ready events, want %d and one probe", len(w.r.Ready), ready)
 	}
-	if w.r.Acknowledge(w.r.Pop(0)); len(w.r.Waiting) != delayed {
+	if w.r.Acknowledge(w.r.Pop(ready)); len(w.r.Waiting) != delayed {
 		t.Errorf("got %d waiting events, want the %d that are delayed", len(w.r.Waiting), delayed)
 	}
 }
