@@ -119,7 +119,12 @@ func TestWhatHoldsNothingBack(t *testing.T) {
 
 		f.wantStored("replayed", 3, 3)
 		f.finish(1, f.p.End()-1)
-		f.finish(2, 0) // an ordered replay
+		for epoch := range uint64(2) { // ordered replays
+			rewound := consumer.State{Floor: f.p.End(), Open: []consumer.OpenEvent{{Position: f.p.End() - 2, Topic: "replayed"}}}
+			if err := f.SaveProgress(t.Context(), 0, []consumer.Consumer{{ID: workers, Epoch: 2 + epoch, State: rewound}}); err != nil {
+				t.Fatal(err)
+			}
+		}
 		restored := newIsolatedFollower(t)
 		if err := restored.p.Restore(sentBy(t, f.p)); err != nil {
 			t.Fatal(err)
@@ -314,6 +319,19 @@ func TestARestoreKeepsABacklogUntilItsConsumerFollows(t *testing.T) {
 		if got, want := replayed.p.List("", "", "", 9), f.p.List("", "", "", 9); !reflect.DeepEqual(got, want) {
 			t.Errorf("a replay of the log: got %+v, want %+v", got, want)
 		}
+	})
+}
+
+func TestARestoreKeepsOldDeadLetters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const dead = protocol.ConsumerDeadPrefix + "workers"
+		f := newViewFixture(t, true)
+		if _, err := f.Restore(t.Context(), 7, []protocol.Event{{Topic: dead, Epoch: 1, Offset: 1, Time: time.Now().Add(-72 * time.Hour).UnixNano()}}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		f.consume("jobs")
+		f.wantFirst(dead, 1)
 	})
 }
 

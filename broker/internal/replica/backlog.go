@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"strings"
+
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/segment"
@@ -133,7 +135,7 @@ func (p *Replica) Crowded(topic string) (oldest, events uint64, ok bool) {
 	return p.nextPosition(t, max(from-1, t.RetainedAfter())), backlog.events, backlog.reaches(bound)
 }
 
-// WouldTrim reports whether the limits of peer protocol 5 would remove events of a backup that holds would keep.
+// WouldTrim reports whether the limits of peer protocol 5 could remove events of a backup that holds would keep.
 func (p *Replica) WouldTrim(events []protocol.Event) bool {
 	added := map[string]size{}
 	for i := range events {
@@ -146,7 +148,7 @@ func (p *Replica) WouldTrim(events []protocol.Event) bool {
 			total = total.plus(size{t.Events(), t.Bytes})
 		}
 		policy, _ := p.catalog().Policy(topic)
-		if policy.MaxEvents == 0 && total.events > retention.DefaultEvents || policy.MaxBytes == 0 && total.bytes > retention.DefaultBytes {
+		if strings.HasPrefix(topic, protocol.ConsumerDeadPrefix) || policy.MaxEvents == 0 && total.events > retention.DefaultEvents || policy.MaxBytes == 0 && total.bytes > retention.DefaultBytes {
 			return true
 		}
 	}

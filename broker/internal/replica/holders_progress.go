@@ -1,15 +1,12 @@
 package replica
 
 import (
-	"encoding/binary"
 	"maps"
-	"slices"
 	"sync"
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/topics"
-	"github.com/pushd/pushd/protocol/wire"
 )
 
 // progress is a consumer's state, decoded to find the oldest unfinished event of a topic.
@@ -61,14 +58,13 @@ func (g *progress) firstUnfinished(t *topics.Topic, cutoff int64) uint64 {
 
 // progressCache saves decoding a holder's state for each entry. It is local to a replica.
 type progressCache struct {
-	mu      sync.Mutex // guards the maps; taken after Replica.mu
+	mu      sync.Mutex // guards current; taken after Replica.mu
 	current map[*consumer.Entry]*progress
-	rewound map[*consumer.Entry]*progress
 }
 
 // reset drops what refers to replaced consumers. p.mu is held for writing.
 func (c *progressCache) reset() {
-	c.current, c.rewound = map[*consumer.Entry]*progress{}, map[*consumer.Entry]*progress{}
+	c.current = map[*consumer.Entry]*progress{}
 }
 
 // firstUnfinished returns the position from which some holder needs a topic's events, or one after its last. Unless exact
@@ -92,59 +88,25 @@ func (p *Replica) firstUnfinished(t *topics.Topic, l *catalog.Limits, exact bool
 			g = p.decodeProgress(e.State)
 			c.current[e] = g
 		}
-		from := g.firstUnfinished(t, cutoff)
-		if before := p.beforeRewind[id]; before != nil {
-			if c.rewound[e] == nil {
-				c.rewound[e] = p.decodeProgress(before)
-			}
-			from = max(from, c.rewound[e].firstUnfinished(t, cutoff))
-		}
-		first = min(first, from)
+		first = min(first, max(g.firstUnfinished(t, cutoff), p.beforeRewind[id].firstUnfinished(t.Name)))
 	}
 	return first
 }
 
-// applyConsumers applies changes of consumers. A replay rewinds an ordered consumer, but holds nothing back, so the
-// partition remembers how far a holder had come. p.mu is held for writing.
+// applyConsumers applies changes of consumers, and notes their [rewinds]. p.mu is held for writing.
 func (p *Replica) applyConsumers(changes []consumer.Change) error {
 	replaces := false
 	for _, c := range changes {
 		e := p.consumers[c.ID]
 		replaces = replaces || e != nil && (c.Kind == consumer.Put || c.Kind == consumer.Delete)
 		if c.Kind == consumer.Put && e != nil && e.Epoch < c.Epoch && p.policies.logged.Load().holders.has(c.ID) {
-			if before := p.beforeRewind[c.ID]; before == nil || floorOf(before) <= floorOf(e.State) {
-				p.beforeRewind[c.ID] = slices.Clone(e.State)
-			}
+			p.beforeRewind.note(c.ID, e.State)
 		}
 	}
 	err := p.consumers.Apply(changes, p.time)
 	if replaces {
 		p.progress.reset()
-		maps.DeleteFunc(p.beforeRewind, func(id string, _ []byte) bool { return p.consumers[id] == nil })
+		maps.DeleteFunc(p.beforeRewind, func(id string, _ reached) bool { return p.consumers[id] == nil })
 	}
 	return err
-}
-
-func floorOf(encoded []byte) uint64 {
-	s, _ := consumer.ReadState(encoded) // Apply has checked it
-	return s.Floor
-}
-
-// rewinds holds the encoded states of holders from before a replay, by ID.
-type rewinds map[string][]byte
-
-func (w rewinds) appendTo(b []byte) []byte {
-	b = binary.AppendUvarint(b, uint64(len(w)))
-	for _, id := range slices.Sorted(maps.Keys(w)) {
-		b = wire.AppendBytes(wire.AppendBytes(b, id), w[id])
-	}
-	return b
-}
-
-func (w rewinds) read(r *wire.BinaryReader) {
-	const anyNumber = 1 << 30 // the state has a checksum
-	for range r.Count(anyNumber, 2) {
-		id := r.Text(anyNumber)
-		w[id] = slices.Clone(r.Bytes(anyNumber))
-	}
 }

@@ -35,7 +35,7 @@ const (
 	hasForgotten // patterns that cover the topics whose tombstones were dropped
 	hasLineage   // the partition was split, or is frozen for a split
 	hasUnlogged  // the position of the last removal that does not follow from the log
-	hasHolds     // the policies' part has the holders; this part has their states from before replays
+	hasHolds     // the policies' part has the holders; this part has their progress from before replays
 	stateFlagsEnd
 )
 
