@@ -36,7 +36,6 @@ type attachmentReceiver struct {
 	have    int64
 	sum     uint32
 	linked  bool             // the attachment is a link to the state machine's own file
-	dirty   int64            // bytes since the last sync
 	arrived map[string]int64 // complete and checked: name, size
 }
 
@@ -49,7 +48,7 @@ func (x *attachmentReceiver) offer(a Attachment) (have int64, sum uint32, err er
 	if err := x.close(); err != nil {
 		return 0, 0, err
 	}
-	x.now, x.have, x.sum, x.linked, x.dirty = a, 0, 0, false, 0
+	x.now, x.have, x.sum, x.linked = a, 0, 0, false
 	if err := x.snapshots.fs.MkdirAll(filepath.Join(x.snapshots.dir, fetchDir), 0o700); err != nil {
 		return 0, 0, err
 	}
@@ -121,7 +120,7 @@ func (x *attachmentReceiver) takeHeld() error {
 // create begins with an empty file. The state machine's file stays as it is.
 func (x *attachmentReceiver) create() (err error) {
 	_ = x.snapshots.fs.Remove(x.path())
-	x.file, err = x.snapshots.fs.OpenFile(x.path(), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	x.file, err = openBulk(x.snapshots.fs, x.path(), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 	return err
 }
 
@@ -139,7 +138,7 @@ func (x *attachmentReceiver) chunk(at int64, data []byte) error {
 	case at != x.have || at+int64(len(data)) > x.now.Size:
 		return fmt.Errorf("%w: bytes at %d where %d of %d are there", errFrame, at, x.have, x.now.Size)
 	case x.file == nil:
-		f, err := x.snapshots.fs.OpenFile(x.path(), os.O_RDWR, 0)
+		f, err := openBulk(x.snapshots.fs, x.path(), os.O_RDWR)
 		if err != nil {
 			return err
 		}
@@ -153,10 +152,6 @@ func (x *attachmentReceiver) chunk(at int64, data []byte) error {
 	}
 	x.have += int64(len(data))
 	x.sum = crc32.Update(x.sum, crcTable, data)
-	if x.dirty += int64(len(data)); x.dirty >= transferSyncBytes { // in small steps, since the syncs of the log wait for it
-		x.dirty = 0
-		return x.file.Sync()
-	}
 	return nil
 }
 

@@ -32,9 +32,10 @@ const (
 	maxSegmentBytes      = 1 << 30
 	maxQuarantined       = 16        // files and directories kept in the quarantine
 	snapshotBytes        = 32 << 20  // log of a group after which a snapshot is taken
+	logPerState          = 2         // and at least this many times the size of its last snapshot's state
 	trailingPart         = 4         // part of SnapshotBytes that a log keeps from before a snapshot, for followers that lag
 	chunkBytes           = 256 << 10 // of an attachment in one frame
-	transferSyncBytes    = 2 << 20   // of an attachment between two syncs
+	bulkSyncBytes        = 512 << 10 // of a snapshot's state or an attachment between two syncs
 	transferRate         = 64 << 20  // bytes of attachments that a node sends in a second
 	maxStateBytes        = 4 << 30   // state of one snapshot
 	lastFreeBytes        = 1 << 20   // with less free space, even commands that free space are refused

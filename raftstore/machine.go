@@ -32,6 +32,13 @@ type StateMachine interface {
 	Restore(state io.Reader, dir string) error
 }
 
+// Postponer is a [StateMachine] whose Snapshot is slow at times.
+type Postponer interface {
+	// PostponesSnapshot reports whether a routine snapshot should wait. One that is requested, or that the log needs to
+	// stay within its size, is taken anyway. Any goroutine may call it.
+	PostponesSnapshot() bool
+}
+
 // Snapshot is a captured state.
 type Snapshot interface {
 	// Persist writes the state to w, which should be small. It may sync the attachments first. Apply may run at the

@@ -29,7 +29,7 @@ type Options struct {
 	HeartbeatTimeout time.Duration // a follower stands for election if it has heard nothing from its leader for so long; also the ElectionTimeout of hashicorp/raft; 0 means 1 s
 	CommitTimeout    time.Duration // longest time without an append from the leader; 0 means 2 s
 	SegmentBytes     int64         // size of a log segment; 0 means 16 MiB
-	SnapshotBytes    int64         // a group is snapshotted after so many bytes of log; 0 means 32 MiB
+	SnapshotBytes    int64         // a group is snapshotted after so many bytes of log, or later if its state is large; 0 means 32 MiB
 	TransferRate     int64         // bytes per second of all snapshots that this node sends; 0 means 64 MiB
 	MinFree          int64         // with less free bytes, no events are taken; 0 means a tenth of the disk, at most 2 GiB
 

@@ -37,7 +37,7 @@ const (
 )
 
 func newSnapshotSink(s *snapshotStore, m *manifest) (*snapshotSink, error) {
-	f, err := s.fs.OpenFile(filepath.Join(s.dir, m.ID+stateSuffix), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := openBulk(s.fs, filepath.Join(s.dir, m.ID+stateSuffix), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return nil, err
 	}

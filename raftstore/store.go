@@ -266,13 +266,26 @@ func (s *Store) keep() {
 		s.mu.Unlock()
 		s.disk.Measure(time.Now())
 		for _, g := range groups {
-			if g.wantsSnapshot.Load() || g.log.Uncovered() > s.opts.SnapshotBytes {
+			if g.wantsSnapshot.Load() || s.isSnapshotDue(g) {
 				s.snapshot(g)
 			}
 		}
 		s.relieve()
 		s.purger.step(time.Now())
 	}
+}
+
+// isSnapshotDue reports whether a group has written enough log to pay for a snapshot, and can take one cheaply.
+func (s *Store) isSnapshotDue(g *Group) bool {
+	least := s.opts.SnapshotBytes
+	if last := g.snapshots.newest(); last != nil {
+		least = max(least, logPerState*last.StateBytes)
+	}
+	if g.log.Uncovered() <= least {
+		return false
+	}
+	sm, ok := g.machine.sm.(Postponer)
+	return !ok || !sm.PostponesSnapshot()
 }
 
 func (s *Store) snapshot(g *Group) {
