@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 )
 
 // syncBytes of a large file are written between two syncs. The Raft log's syncs queue behind them on the same disk.
-const syncBytes = 2 << 20
+const syncBytes = 512 << 10
 
 // Remove deletes a segment's file and its index file.
 func Remove(path string) {
@@ -77,19 +76,4 @@ func SyncDir(dir string) error {
 		return fmt.Errorf("sync %s: %w", dir, err)
 	}
 	return nil
-}
-
-// mapFile maps a file into memory until unmap is called.
-func mapFile(path string) (b []byte, unmap func(), err error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer func() { _ = f.Close() }()
-	info, err := f.Stat()
-	if err != nil || info.Size() == 0 {
-		return nil, func() {}, err
-	}
-	b, err = syscall.Mmap(int(f.Fd()), 0, int(info.Size()), syscall.PROT_READ, syscall.MAP_SHARED)
-	return b, func() { _ = syscall.Munmap(b) }, err
 }

@@ -115,7 +115,7 @@ func (x *Index) KeyOf(i int) (hash uint64, id TopicID, ok bool) {
 // Close unmaps the index file.
 func (x *Index) Close() {
 	if x.file != nil {
-		x.file.unmap()
+		x.file.pages.Close()
 	}
 }
 
@@ -137,7 +137,7 @@ func (x *Index) locate(relative uint64) int {
 		return int(min(relative, uint64(x.Len())))
 	}
 	return guarded(x, func(x *Index) int {
-		i := sort.Search(x.Len(), func(i int) bool { return uint64(u32(x.positions, i)) >= relative })
+		i := sort.Search(x.Len(), func(i int) bool { return uint64(x.peek(x.positions, i)) >= relative })
 		for at := range x.deciding(i, x.Len()) {
 			x.number(x.positions, at)
 		}
@@ -185,26 +185,35 @@ func (x *Index) ownerOf(t *Topic) (owner uint32, ok bool) {
 	if t.id == (TopicID{}) {
 		t.id = IDOf(t.Name)
 	}
-	n := len(x.directory) / directoryEntry
-	i := sort.Search(n, func(i int) bool { return bytes.Compare(x.idAt(i), t.id[:]) >= 0 })
+	n := x.topics()
+	i := searchNear(n, x.guessPlace(t.id), func(i int) bool { return bytes.Compare(x.idAt(i), t.id[:]) >= 0 })
 	for at := range x.deciding(i, n) {
 		x.element(x.directory, at, directoryEntry)
 	}
 	return uint32(i), i < n && bytes.Equal(x.idAt(i), t.id[:])
 }
 
-func (x *Index) idAt(i int) []byte { return x.directory[i*directoryEntry : i*directoryEntry+16] }
+func (x *Index) topics() int { return len(x.directory) / directoryEntry }
+
+func (x *Index) idAt(i int) []byte {
+	id := x.directory[i*directoryEntry:][:16]
+	if x.file != nil {
+		x.file.need(id)
+		x.file.need(id[15:])
+	}
+	return id
+}
 
 // bound returns the first place in a list whose record comes at or after record number of owner.
 func (x *Index) bound(l postings, owner uint32, number int) int {
 	lo, hi := 0, len(l.numbers)/4
+	if x.file != nil {
+		lo = x.searchPostings(l, owner, number)
+		hi = lo
+	}
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
 		n := u32(l.numbers, mid)
-		if int(n) >= x.Len() {
-			x.number(l.numbers, mid) // damaged since it was opened, which this reports
-			return 0
-		}
 		if by := u32(x.owners, int(n)); by < owner || by == owner && int(n) < number {
 			lo = mid + 1
 		} else {

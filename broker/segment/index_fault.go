@@ -3,16 +3,17 @@ package segment
 import (
 	"encoding/binary"
 	"fmt"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
+
+	"github.com/pushd/pushd/broker/internal/paging"
 )
 
 // mapping is the file behind a sealed index. Reading it raises SIGBUS if the file was truncated or a sector is
 // unreadable. Every access therefore goes through [guarded], which continues with an index rebuilt from the segment.
 type mapping struct {
 	segment *Segment
-	unmap   func()
+	pages   *paging.File
 	end     []byte // the last 8 bytes; a truncation within their page zeroes them without a fault
 	wantEnd uint64
 
@@ -28,7 +29,16 @@ type mapping struct {
 // TakeFault reports, once, that the index file has become unreadable and should be written again.
 func (x *Index) TakeFault() bool { return x.file != nil && x.file.faulted.Swap(false) }
 
-// guarded calls read with x. If the file of x fails, it calls read again with the rebuilt index.
+// Pages returns the mapped file of the index, nil if the index is in memory.
+func (x *Index) Pages() *paging.File {
+	if x.file == nil {
+		return nil
+	}
+	return x.file.pages
+}
+
+// guarded calls read with x. If the file of x fails, it calls read again with the rebuilt index. If a page is not in
+// memory, it ends the caller's [paging.Attempt], or else waits and calls read again.
 //
 // Callers are marked go:noinline: once inlined into another package, their function literal escapes to the heap.
 func guarded[T any](x *Index, read func(*Index) T) (v T) {
@@ -37,12 +47,12 @@ func guarded[T any](x *Index, read func(*Index) T) (v T) {
 		return read(x)
 	}
 	if m.rebuilt.Load() == nil {
-		intact := false
-		untilFault(func() {
-			if binary.LittleEndian.Uint64(m.end) == m.wantEnd {
-				v = read(x)
-				intact = true
+		intact := paging.Guard(func() {
+			m.need(m.end)
+			if m.need(m.end[7:]); binary.LittleEndian.Uint64(m.end) != m.wantEnd {
+				panic(parityFault{})
 			}
+			v = read(x)
 		})
 		if intact {
 			return v
@@ -50,20 +60,6 @@ func guarded[T any](x *Index, read func(*Index) T) (v T) {
 		m.rebuilding.Do(func() { m.rebuild(x) })
 	}
 	return read(m.rebuilt.Load())
-}
-
-// untilFault runs f until it returns or causes a memory fault.
-func untilFault(f func()) {
-	before := debug.SetPanicOnFault(true)
-	defer func() {
-		debug.SetPanicOnFault(before)
-		if r := recover(); r != nil {
-			if _, fault := r.(interface{ Addr() uintptr }); !fault {
-				panic(r)
-			}
-		}
-	}()
-	f()
 }
 
 // rebuild builds a sealed index in memory. If the segment is unreadable too, no correct result exists and the process
@@ -79,7 +75,8 @@ func (m *mapping) rebuild(old *Index) {
 		return slot
 	})
 	if err == nil {
-		x, _, err = parseIndex(x.encode(indexInfo{}, names))
+		file := x.encode(indexInfo{}, names)
+		x, _, err = parseIndex(file, file)
 	}
 	if err != nil {
 		panic(fmt.Errorf("%s and its index are both unreadable: %w", m.segment.Path, err))

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"os"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/pushd/pushd/broker/internal/paging"
 )
 
 // An index file holds the index of a sealed segment, so that a start need not read the segment. Little-endian:
@@ -65,23 +68,28 @@ func (s *Segment) IndexSize() int64 {
 
 // mapIndex maps and verifies the index file.
 func (s *Segment) mapIndex(verified Verified) (x *Index, info indexInfo, err error) {
-	b, unmap, err := mapFile(IndexPath(s.Path))
+	file, err := os.Open(IndexPath(s.Path))
 	if err != nil {
 		return nil, info, err
 	}
-	untilFault(func() {
-		if x, info, err = parseIndex(b); err != nil {
-			return
-		}
-		if parities := verified.parities(b); parities != nil {
-			end := b[len(b)-8:]
-			x.file = &mapping{segment: s, unmap: unmap, head: [indexHead]byte(b), bytes: b, parities: parities, end: end, wantEnd: binary.LittleEndian.Uint64(end)}
-		}
-	})
-	if x == nil || x.file == nil {
-		unmap()
+	defer func() { _ = file.Close() }()
+	m := &mapping{segment: s}
+	if _, err := file.ReadAt(m.head[:], 0); err != nil {
 		return nil, info, errIndex
 	}
+	if m.pages, err = paging.Map(file); err != nil {
+		return nil, info, err
+	}
+	m.bytes = m.pages.Bytes()
+	m.end = m.bytes[max(0, len(m.bytes)-8):]
+	if x, info, err = parseIndex(m.head[:], m.bytes); err == nil {
+		err = m.check(file, verified)
+	}
+	if err != nil {
+		m.pages.Close()
+		return nil, info, errIndex
+	}
+	x.file = m
 	return x, info, nil
 }
 
@@ -140,8 +148,9 @@ func indexChecksum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[:indexCRC], castagnoli), castagnoli, b[indexHead:])
 }
 
-// parseIndex makes an index of a file's bytes, which it keeps. It does not verify the checksum.
-func parseIndex(b []byte) (*Index, indexInfo, error) {
+// parseIndex makes an index of a file's bytes, which it keeps but does not read; b is a copy of their header. It does
+// not verify the checksum.
+func parseIndex(b, file []byte) (*Index, indexInfo, error) {
 	if len(b) < indexHead || string(b[:8]) != indexMagic || binary.LittleEndian.Uint32(b[8:]) != indexVersion {
 		return nil, indexInfo{}, errIndex
 	}
@@ -155,10 +164,10 @@ func parseIndex(b []byte) (*Index, indexInfo, error) {
 	if sparse {
 		size += n * 4
 	}
-	if len(b) != size {
+	if len(file) != size {
 		return nil, indexInfo{}, errIndex
 	}
-	rest := b[indexHead:]
+	rest := file[indexHead:]
 	cut := func(n int) (column []byte) {
 		column, rest = rest[:n], rest[n:] // the capacity locates the column: see [mapping.verify]
 		return column

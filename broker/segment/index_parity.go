@@ -16,10 +16,9 @@ type parityFault struct{}
 
 func (parityFault) Addr() uintptr { return 0 }
 
-func lineParities(file []byte) []uint16 {
-	list := make([]uint16, (len(file)+lineBytes-1)/lineBytes)
-	for i := range list {
-		list[i] = parity(file[i*lineBytes:])
+func appendParities(list []uint16, lines []byte) []uint16 {
+	for at := 0; at < len(lines); at += lineBytes {
+		list = append(list, parity(lines[at:]))
 	}
 	return list
 }
@@ -37,11 +36,23 @@ func parity(b []byte) uint16 {
 	return uint16(sum % 65521) // a prime divides no power of two
 }
 
+// need gives up unless the first byte of b is in memory. The capacity of b ends with the file.
+func (m *mapping) need(b []byte) { m.pages.Need(cap(m.bytes) - cap(b)) }
+
 // verify checks the line of the first byte of b, whose capacity ends with the file.
 func (m *mapping) verify(b []byte) {
+	m.need(b)
 	if line := (cap(m.bytes) - cap(b)) / lineBytes; parity(m.bytes[line*lineBytes:]) != m.parities[line] {
 		panic(parityFault{})
 	}
+}
+
+// peek is [Index.number] without the verification, for the steps of a search.
+func (x *Index) peek(column []byte, i int) uint32 {
+	if x.file != nil {
+		x.file.need(column[i*4:])
+	}
+	return u32(column, i)
 }
 
 // number returns element i of a uint32 column. It must run inside [guarded].

@@ -1,5 +1,14 @@
 package segment
 
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"os"
+)
+
+// checkBytes of an index file are read at once to verify it. They are whole lines.
+const checkBytes = 256 << 10
+
 // Verified holds the parities of index files that have passed their checksum, by header. The header includes that
 // checksum, so another link to such a file opens without being read, and each access still detects damage.
 type Verified map[[indexHead]byte][]uint16
@@ -15,14 +24,28 @@ func VerifiedOf(segments []*Segment) Verified {
 	return v
 }
 
-// parities returns the parities of an index file, or nil if it fails its checksum.
-func (v Verified) parities(file []byte) []uint16 {
-	if known := v[[indexHead]byte(file)]; known != nil {
-		return known
+// check verifies the checksum of the mapped file unless verified has it, and takes its parities. It reads the file
+// rather than the mapping, because a page fault would block a processor.
+func (m *mapping) check(file *os.File, verified Verified) error {
+	var end [8]byte
+	if _, err := file.ReadAt(end[:], int64(len(m.bytes)-len(end))); err != nil {
+		return err
 	}
-	parities := lineParities(file) // first, so that the checksum vouches for them
-	if u32(file[indexCRC:], 0) != indexChecksum(file) {
+	if m.wantEnd, m.parities = binary.LittleEndian.Uint64(end[:]), verified[m.head]; m.parities != nil {
 		return nil
 	}
-	return parities
+	m.parities = make([]uint16, 0, (len(m.bytes)+lineBytes-1)/lineBytes)
+	room, sum := make([]byte, min(len(m.bytes), checkBytes)), crc32.Checksum(m.head[:indexCRC], castagnoli)
+	for at := 0; at < len(m.bytes); at += checkBytes {
+		b := room[:min(len(m.bytes)-at, checkBytes)]
+		if _, err := file.ReadAt(b, int64(at)); err != nil {
+			return err
+		}
+		m.parities = appendParities(m.parities, b)
+		sum = crc32.Update(sum, castagnoli, b[max(0, indexHead-at):])
+	}
+	if sum != u32(m.head[indexCRC:], 0) {
+		return errIndex
+	}
+	return nil
 }

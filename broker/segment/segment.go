@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/pushd/pushd/broker/internal/paging"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -212,12 +213,16 @@ func (s *Segment) Count(t *Topic, after, upTo uint64) int {
 //
 //go:noinline
 func (s *Segment) Each(t *Topic, after uint64, visit func(i int) bool) (more bool) {
-	next := 0 // where to resume if the index file fails
+	if s.file == nil {
+		owner, ok := s.ownerOf(t)
+		return !ok || s.visit(owner, s.After(after), visit)
+	}
+	next, scope := 0, paging.CurrentScope() // next is where to resume if the index file fails, or a page is missing
 	return guarded(s.Index, func(x *Index) bool {
 		owner, ok := x.ownerOf(t)
 		return !ok || x.visit(owner, max(next, s.After(after)), func(i int) bool {
 			next = i + 1
-			return visit(i)
+			return scope.Call(visit, i)
 		})
 	})
 }

@@ -1,0 +1,36 @@
+package paging
+
+import (
+	"os"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// residentPages returns a bit for each page of b that is in the page cache, or all bits if the kernel does not tell.
+func residentPages(b []byte) (mask uint64) {
+	if len(b) == 0 {
+		return 0
+	}
+	var pages [groupPages]byte
+	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), uintptr(unsafe.Pointer(&pages))); errno != 0 {
+		return ^uint64(0)
+	}
+	for i, state := range pages {
+		mask |= uint64(state&1) << i
+	}
+	return mask
+}
+
+func adviseRandom(b []byte) { _ = unix.Madvise(b, unix.MADV_RANDOM) }
+
+func disableReadahead(file *os.File) { _ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_RANDOM) }
+
+func evict(path string, b []byte) {
+	if file, err := os.Open(path); err == nil {
+		_ = file.Sync()
+		_ = unix.Madvise(b, unix.MADV_DONTNEED)
+		_ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)
+		_ = file.Close()
+	}
+}

@@ -1,0 +1,10 @@
+//go:build !linux
+
+package paging
+
+import "os"
+
+func residentPages([]byte) uint64 { return ^uint64(0) }
+func adviseRandom([]byte)         {}
+func disableReadahead(*os.File)   {}
+func evict(string, []byte)        {}
