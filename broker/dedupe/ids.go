@@ -2,6 +2,7 @@ package dedupe
 
 import (
 	"encoding/binary"
+	"io"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -84,9 +85,29 @@ func (d *IDs) Size() int { return 16 + 48*d.ring.len() }
 func (d *IDs) Append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(d.ring.len()))
 	for s := range d.ring.all() {
-		for _, v := range []uint64{s.Key[0], s.Key[1], s.Offset, s.Epoch, s.Position, uint64(s.Time)} {
-			b = binary.LittleEndian.AppendUint64(b, v)
+		b = s.append(b)
+	}
+	return b
+}
+
+// WriteTo writes what [IDs.Append] would, a block at a time.
+func (d *IDs) WriteTo(w io.Writer) (written int64, err error) {
+	b := binary.AppendUvarint(nil, uint64(d.ring.len()))
+	for s := range d.ring.all() {
+		if b = s.append(b); len(b) >= 48*blockIDs {
+			n, err := w.Write(b)
+			if written, b = written+int64(n), b[:0]; err != nil {
+				return written, err
+			}
 		}
+	}
+	n, err := w.Write(b)
+	return written + int64(n), err
+}
+
+func (s *SeenID) append(b []byte) []byte {
+	for _, v := range [...]uint64{s.Key[0], s.Key[1], s.Offset, s.Epoch, s.Position, uint64(s.Time)} {
+		b = binary.LittleEndian.AppendUint64(b, v)
 	}
 	return b
 }

@@ -30,6 +30,8 @@ func (p *Replica) Apply(index uint64, entry []byte) any {
 	if err := p.prepareFiles(c.Kind); err != nil {
 		p.fail(err)
 	}
+	p.prepare(&c, len(entry))
+	defer p.lookahead.reset()
 	p.mu.Lock()
 	p.extendedLog = p.extendedLog || command.IsExtended(entry)
 	if index != 0 && index <= p.entry {

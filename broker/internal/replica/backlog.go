@@ -87,13 +87,14 @@ func (p *Replica) Rooms(entry []byte, inFlight int) (rooms []command.Room) {
 		}
 		*s = s.plus(size{1, uint64(bytes) + maxRecordOverhead})
 	})
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	for topic, more := range added {
-		if room, needed := p.roomOf(topic, *more); needed {
-			rooms = append(rooms, room)
+	p.viewAtOnce(func() {
+		rooms = rooms[:0]
+		for topic, more := range added {
+			if room, needed := p.roomOf(topic, *more); needed {
+				rooms = append(rooms, room)
+			}
 		}
-	}
+	})
 	return rooms
 }
 
@@ -119,8 +120,11 @@ func (p *Replica) roomOf(topic string, more size) (room command.Room, needed boo
 // Crowded reports whether a topic's backlog has reached three quarters of its bound. If so, it returns the position of
 // the oldest unfinished event, and the number of events from there on.
 func (p *Replica) Crowded(topic string) (oldest, events uint64, ok bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
+	p.view(func() { oldest, events, ok = p.crowded(topic) })
+	return oldest, events, ok
+}
+
+func (p *Replica) crowded(topic string) (oldest, events uint64, ok bool) {
 	t := p.topics.Lookup(topic)
 	if t == nil || !t.Exists() || t.Events() == 0 {
 		return 0, 0, false

@@ -3,13 +3,11 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"os"
 	"slices"
 	"time"
 
 	"github.com/pushd/pushd/broker/segment"
-	"github.com/pushd/pushd/broker/topics"
 )
 
 // Compaction writes a segment again without the events that are no longer retained. The old file stays until no
@@ -71,29 +69,30 @@ func (p *Replica) unsealed() *segment.Segment {
 
 // topicNames returns the names of the topics in an unsealed segment by slot, "" for a topic that was forgotten.
 func (p *Replica) topicNames(s *segment.Segment) map[uint32]string {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	names := map[uint32]string{}
-	for i := range s.Len() {
-		slot := s.Owner(i)
-		if _, ok := names[slot]; ok {
-			continue
+	names, next := map[uint32]string{}, 0
+	p.viewInParts(func() bool {
+		for end := min(next+trimChunk, s.Len()); next < end; next++ {
+			slot := s.Owner(next)
+			if _, ok := names[slot]; ok {
+				continue
+			}
+			names[slot] = ""
+			if t := p.topics.Peek(slot); t != nil {
+				names[slot] = t.Name
+			}
 		}
-		names[slot] = ""
-		if t := p.topics.Peek(slot); t != nil {
-			names[slot] = t.Name
-		}
-	}
+		return next < s.Len()
+	})
 	return names
 }
 
 // compact replaces adjacent segments by one with their retained records. It does nothing if one of them has left the
 // partition or still takes records. p.files is held, so none of them leaves meanwhile.
 func (p *Replica) compact(old ...*segment.Segment) error {
-	whole, records, err := p.planCompaction(old)
+	whole, kept, err := p.planCompaction(old)
 	var next *segment.Segment
 	if whole != nil {
-		next, err = whole.Compact(p.dir, records, p.slotOf)
+		next, err = whole.Compact(p.dir, kept.records, p.slotOf)
 	}
 	if errors.Is(err, segment.ErrDamaged) {
 		for _, s := range old {
@@ -106,12 +105,11 @@ func (p *Replica) compact(old ...*segment.Segment) error {
 	if next == nil {
 		return nil
 	}
-	dropped := p.lastDropped(old, records)
 	p.mu.Lock()
 	i := p.segmentOf(old[0].Final)
 	p.segments = slices.Concat(p.segments[:i], []*segment.Segment{next}, p.segments[i+len(old):])
-	p.unindexed = max(p.unindexed, dropped)
-	p.countRetained(next)
+	p.unindexed = max(p.unindexed, kept.lastDropped)
+	p.countRetained(next, kept)
 	for _, s := range old {
 		p.replaced = append(p.replaced, s.Path)
 	}
@@ -122,29 +120,8 @@ func (p *Replica) compact(old ...*segment.Segment) error {
 	return nil
 }
 
-// lastDropped returns the position of the last record that a compaction leaves out, 0 if there is none. Records of
-// other partitions and of forgotten topics do not count, since no gap is computed from them.
-func (p *Replica) lastDropped(old []*segment.Segment, kept []segment.Span) uint64 {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	if p.closed {
-		return 0
-	}
-	for _, s := range slices.Backward(old) {
-		topicOf := p.topics.Matching(s.Index, func(*topics.Topic) bool { return true })
-		for i := s.Len() - 1; i >= 0; i-- {
-			if n := len(kept) - 1; n >= 0 && kept[n].Position == s.Position(i) {
-				kept = kept[:n]
-			} else if topicOf(i) != nil {
-				return s.Position(i)
-			}
-		}
-	}
-	return 0
-}
-
 // planCompaction returns the range of some segments and their retained records; nil if there is nothing to do.
-func (p *Replica) planCompaction(old []*segment.Segment) (whole *segment.Segment, records []segment.Span, err error) {
+func (p *Replica) planCompaction(old []*segment.Segment) (whole *segment.Segment, kept *retained, err error) {
 	for _, s := range old {
 		p.mu.RLock()
 		sealed := s.Sealed()
@@ -160,20 +137,16 @@ func (p *Replica) planCompaction(old []*segment.Segment) (whole *segment.Segment
 			}
 		}
 	}
-	p.mu.RLock()
-	for _, s := range old {
-		records = slices.AppendSeq(slices.Grow(records, s.Live), p.retainedRecords(s))
-	}
-	whole = &segment.Segment{First: old[0].First, Final: old[len(old)-1].Final}
-	unchanged := len(old) == 1 && len(records) == old[0].Len()
-	p.mu.RUnlock()
-	if unchanged { // the copy could get the name of the original
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.countRetained(old[0])
+	if kept = p.listRetained(old...); kept == nil {
 		return nil, nil, nil
 	}
-	return whole, records, nil
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(old) == 1 && len(kept.records) == old[0].Len() { // the copy could get the name of the original
+		p.countRetained(old[0], kept)
+		return nil, nil, nil
+	}
+	return &segment.Segment{First: old[0].First, Final: old[len(old)-1].Final}, kept, nil
 }
 
 // wastefulSegment returns a segment that is worth compacting, nil if there is none.
@@ -186,27 +159,6 @@ func (p *Replica) wastefulSegment() *segment.Segment {
 		}
 	}
 	return nil
-}
-
-// retainedRecords yields the records of a segment that are still retained. p.mu is held.
-func (p *Replica) retainedRecords(s *segment.Segment) iter.Seq[segment.Span] {
-	return func(yield func(segment.Span) bool) {
-		topicOf := p.topics.Matching(s.Index, (*topics.Topic).Exists)
-		for i := range s.Len() {
-			if t := topicOf(i); t != nil && t.Retains(s.Position(i)) && !yield(s.Span(i)) {
-				return
-			}
-		}
-	}
-}
-
-// countRetained counts the records of a segment that are still retained. p.mu is held.
-func (p *Replica) countRetained(s *segment.Segment) {
-	s.Live, s.LiveBytes = 0, 0
-	for w := range p.retainedRecords(s) {
-		s.Live++
-		s.LiveBytes += w.Size()
-	}
 }
 
 func (p *Replica) slotOf(name string) uint32 {

@@ -8,16 +8,15 @@ import (
 )
 
 // OlderThan returns the position up to which all events are older than age.
-func (p *Replica) OlderThan(age time.Duration) uint64 {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	cutoff := max(p.now().UnixNano(), p.time) - int64(age)
-	n := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].Len() == 0 || p.segments[i].Time(0) >= cutoff })
-	if n == 0 {
-		return 0
-	}
-	s := p.segments[n-1]
-	return s.Position(s.Before(cutoff) - 1)
+func (p *Replica) OlderThan(age time.Duration) (position uint64) {
+	p.view(func() {
+		cutoff := max(p.now().UnixNano(), p.time) - int64(age)
+		if n := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].Len() == 0 || p.segments[i].Time(0) >= cutoff }); n > 0 {
+			s := p.segments[n-1]
+			position = s.Position(s.Before(cutoff) - 1)
+		}
+	})
+	return position
 }
 
 // TakeRemoved returns the events that retention has removed since the previous call, at most the latest 32,768.

@@ -52,15 +52,16 @@ func (e *EarlyGaps) Complete(p *Replica, selectors []protocol.Selector, match fu
 
 // find returns the unreported gaps that span the query's position, and whether any gap does.
 func (e *EarlyGaps) find(p *Replica, q Query) (gaps []Gap, pending bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	p.eachDeferred(&q, q.After, func(t *topics.Topic, until uint64) {
-		if pending = true; e.until == nil {
-			e.until, e.reported = map[string]uint64{}, map[topicEpoch]uint64{}
-		}
-		if e.until[t.Name] < until {
-			e.until[t.Name], gaps = until, append(gaps, p.gapsOfTopic(t, &q, until)...)
-		}
+	p.view(func() { // a repetition skips the topics that are done
+		p.eachDeferred(&q, q.After, func(t *topics.Topic, until uint64) {
+			if pending = true; e.until == nil {
+				e.until, e.reported = map[string]uint64{}, map[topicEpoch]uint64{}
+			}
+			if e.until[t.Name] < until {
+				gaps = append(gaps, p.gapsOfTopic(t, &q, until)...)
+				e.until[t.Name] = until
+			}
+		})
 	})
 	return sortGaps(gaps), pending
 }

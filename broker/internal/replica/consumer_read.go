@@ -30,18 +30,20 @@ func (o seenOffset) Seen(string) (uint64, bool) { return uint64(o), false }
 func (seenOffset) Limits(string) bool           { return false }
 
 // Missed lists the gaps of a topic after one position, up to another.
-func (p *Replica) Missed(topic string, after, upTo uint64) []protocol.Gap {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return asGaps(p.gaps(&Query{After: after, Topic: topic, Scope: seenOffset(0)}, upTo))
+func (p *Replica) Missed(topic string, after, upTo uint64) (gaps []protocol.Gap) {
+	p.view(func() { gaps = asGaps(p.gaps(&Query{After: after, Topic: topic, Scope: seenOffset(0)}, upTo)) })
+	return gaps
 }
 
 // NextOf returns the position of a topic's next retained event after one position, up to another, and the gaps before
 // it. The position is 0 if there is no such event. seen is the offset of the topic's last event up to the position
 // after, 0 if the caller does not know it.
 func (p *Replica) NextOf(name string, after, upTo, seen uint64) (next uint64, gaps []protocol.Gap) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
+	p.view(func() { next, gaps = p.nextOf(name, after, upTo, seen) })
+	return next, gaps
+}
+
+func (p *Replica) nextOf(name string, after, upTo, seen uint64) (next uint64, gaps []protocol.Gap) {
 	if p.closed {
 		return 0, nil
 	}
@@ -101,18 +103,19 @@ func (p *Replica) Lag(s *consumer.State, selectors []protocol.Selector) (events 
 	if events > 0 {
 		oldest = p.firstMatching(selectors, s.Floor, upTo)
 	}
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	for _, o := range s.Open {
-		n := uint64(1)
-		if t := p.topics.Find(o.Topic); o.Topic != "" && t != nil && t.Exists() {
-			n = p.countRecords(t, max(o.Position-1, t.RetainedAfter()), s.Floor)
+	open := s.Open
+	p.view(func() {
+		for ; len(open) > 0; open = open[1:] {
+			o, n := &open[0], uint64(1)
+			if t := p.topics.Find(o.Topic); o.Topic != "" && t != nil && t.Exists() {
+				n = p.countRecords(t, max(o.Position-1, t.RetainedAfter()), s.Floor)
+			}
+			if s, i, ok := p.findRecord(o.Position); ok && (oldest == 0 || s.Time(i) < oldest) {
+				oldest = s.Time(i)
+			}
+			events += n
 		}
-		events += n
-		if s, i, ok := p.findRecord(o.Position); ok && (oldest == 0 || s.Time(i) < oldest) {
-			oldest = s.Time(i)
-		}
-	}
+	})
 	return events, oldest
 }
 
@@ -137,13 +140,14 @@ func (p *Replica) countMatching(selectors []protocol.Selector, after, upTo uint6
 		})
 		return events
 	}
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	for name := range cut {
-		if t := p.topics.Find(name); t != nil && t.Exists() {
-			events += p.countRecords(t, max(after, t.RetainedAfter()), upTo)
+	p.view(func() {
+		for name := range cut {
+			if t := p.topics.Find(name); t != nil && t.Exists() {
+				events += p.countRecords(t, max(after, t.RetainedAfter()), upTo)
+			}
+			delete(cut, name)
 		}
-	}
+	})
 	return events
 }
 
@@ -159,19 +163,20 @@ func (p *Replica) firstMatching(selectors []protocol.Selector, after, upTo uint6
 // eachRetained visits the times of retained events between two positions until visit returns false. It releases the
 // lock from time to time.
 func (p *Replica) eachRetained(after, upTo uint64, match func(*topics.Topic) bool, visit func(at int64) bool) {
-	for more := true; more; {
-		p.mu.RLock()
+	p.viewInParts(func() bool {
 		reached := min(upTo, p.position, p.scanLimit(after))
-		more = reached > after
+		more := reached > after
 		p.walkAll(after, reached, match, func(s *segment.Segment, i int, t *topics.Topic) bool {
-			if t.Retains(s.Position(i)) {
+			position := s.Position(i)
+			if t.Retains(position) {
 				more = visit(s.Time(i))
 			}
+			after = position
 			return more
 		})
 		after = reached
-		p.mu.RUnlock()
-	}
+		return more
+	})
 }
 
 // Consumers lists the partition's consumers by id.
@@ -202,16 +207,17 @@ func (p *Replica) EpochOf(id string) uint64 {
 // which is ignored if an earlier entry has raised it since.
 func (p *Replica) ProgressOf(list []consumer.Consumer) []consumer.Change {
 	changes := make([]consumer.Change, 0, len(list))
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	for _, c := range list {
-		kind := consumer.Progress
-		if c.State.Partial {
-			kind = consumer.Patch
-		} else if stored := p.consumers[c.ID]; stored != nil && stored.Epoch < c.Epoch {
-			changes = append(changes, consumer.Change{Kind: consumer.Put, ID: c.ID, Epoch: c.Epoch, State: consumer.AppendState(nil, &consumer.State{})})
+	p.view(func() {
+		changes = changes[:0]
+		for _, c := range list {
+			kind := consumer.Progress
+			if c.State.Partial {
+				kind = consumer.Patch
+			} else if stored := p.consumers[c.ID]; stored != nil && stored.Epoch < c.Epoch {
+				changes = append(changes, consumer.Change{Kind: consumer.Put, ID: c.ID, Epoch: c.Epoch, State: consumer.AppendState(nil, &consumer.State{})})
+			}
+			changes = append(changes, consumer.Change{Kind: kind, ID: c.ID, Epoch: c.Epoch, State: p.encodeProgress(c.State)})
 		}
-		changes = append(changes, consumer.Change{Kind: kind, ID: c.ID, Epoch: c.Epoch, State: p.encodeProgress(c.State)})
-	}
+	})
 	return changes
 }

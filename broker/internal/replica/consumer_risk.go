@@ -69,19 +69,20 @@ func (p *Replica) refusalRisk(t *topics.Topic, position uint64, limits catalog.L
 
 // oldestOpen returns the position of each topic's oldest open event.
 func (p *Replica) oldestOpen(s *consumer.State) map[string]uint64 {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	oldest := map[string]uint64{}
-	for _, o := range s.Open {
-		if seg, i, ok := p.findRecord(o.Position); ok && o.Topic == "" {
-			if t := p.topics.Of(seg.Index, i); t != nil && t.Retains(o.Position) {
-				o.Topic = t.Name
+	oldest, open := map[string]uint64{}, s.Open
+	p.view(func() {
+		for ; len(open) > 0; open = open[1:] {
+			o := open[0]
+			if seg, i, ok := p.findRecord(o.Position); ok && o.Topic == "" {
+				if t := p.topics.Of(seg.Index, i); t != nil && t.Retains(o.Position) {
+					o.Topic = t.Name
+				}
+			}
+			if oldest[o.Topic] == 0 {
+				oldest[o.Topic] = o.Position
 			}
 		}
-		if oldest[o.Topic] == 0 {
-			oldest[o.Topic] = o.Position
-		}
-	}
+	})
 	return oldest
 }
 

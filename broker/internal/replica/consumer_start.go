@@ -56,9 +56,11 @@ func (p *Replica) StartAtLast(selectors []protocol.Selector, n int, ordered bool
 			s.Open = append(s.Open, consumer.OpenEvent{Position: first, Topic: t.Name})
 			return
 		}
-		for at := first; at != 0 && at <= s.Floor && len(s.Open) <= consumer.MaxOpenEvents; at = p.nextPosition(t, at) {
-			s.Open = append(s.Open, consumer.OpenEvent{Position: at})
+		open := s.Open // which a repeated step must find unchanged
+		for at := first; at != 0 && at <= s.Floor && len(open) <= consumer.MaxOpenEvents; at = p.nextPosition(t, at) {
+			open = append(open, consumer.OpenEvent{Position: at})
 		}
+		s.Open = open
 	})
 	if len(s.Open) > consumer.MaxOpenEvents {
 		return s, protocol.BadCursor.Errorf("after=-%d means more than %d events of one partition; begin at a time (@10m) or at earliest", n, consumer.MaxOpenEvents)

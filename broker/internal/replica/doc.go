@@ -13,6 +13,7 @@
 //	apply.go        an entry becomes events: topic, offset, position, bytes; wait.go wakes who waits for them
 //	start.go        where a subscriber begins; moment.go orders that with removals
 //	read.go         a [Query] is planned under the lock (select.go, gaps.go) and loaded without it
+//	step.go         no access to an index waits for the disk under the lock; budget.go paces bulk work
 //	retention*.go   which events are removed, and when; forget.go purges empty topics
 //	reclaim.go      compaction and erasure free the disk; repair.go and scrub.go fix damage
 //	snapshot*.go    the state in a snapshot; split_*.go divide it

@@ -94,21 +94,18 @@ func (e *eraser) nextSegment(p *Replica) (s *segment.Segment, final uint64) {
 
 // holdsDeleted reports whether a segment of the partition has a record of an epoch that has ended. That includes
 // forgotten topics, which may have been deleted.
-func (p *Replica) holdsDeleted(s *segment.Segment) bool {
+func (p *Replica) holdsDeleted(s *segment.Segment) (found bool) {
 	p.mu.RLock()
-	defer p.mu.RUnlock()
 	shared := s.First <= p.lineage.Load().shared // its count of retained records may be too high
-	for from := 0; p.hasSegment(s) && (shared || s.Live < s.Len()) && from < s.Len(); from += trimChunk {
-		topicOf := p.topics.Matching(s.Index, (*topics.Topic).Exists)
-		for i := from; i < min(from+trimChunk, s.Len()); i++ {
-			if t := topicOf(i); t == nil || s.Position(i) < t.Epoch {
-				return true
-			}
-		}
-		p.mu.RUnlock() // let the apply goroutine in
-		p.mu.RLock()
+	suspect := p.hasSegment(s) && (shared || s.Live < s.Len() || len(p.releases) > 0)
+	p.mu.RUnlock()
+	if suspect {
+		p.scanSegment(s, func(i int, t *topics.Topic) bool {
+			found = t == nil || !t.Exists() || s.Position(i) < t.Epoch
+			return !found
+		})
 	}
-	return false
+	return found
 }
 
 // removeStrays removes segment files that are not part of the partition. A replica that restarts without a snapshot

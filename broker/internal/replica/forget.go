@@ -25,7 +25,8 @@ func (p *Replica) forget(list []command.UnusedTopic) {
 			continue // it was used in the meantime
 		}
 		if p.policies.enforce(t); t.Exists() && t.Events() > 0 { // this replica keeps more than its leader
-			p.releaseAll(t)
+			for p.releaseUpTo(t, t.LastPosition); p.advanceReleases(); {
+			}
 			t.First, t.RemovedAt = t.Last+1, p.stamper(p.now().UnixNano()).entry()
 		}
 		tombstone := topics.TombstoneOf(t, p.position)
@@ -109,11 +110,11 @@ func (p *Replica) unusedTopics(list []command.UnusedTopic, first uint32, now tim
 
 // packTopics compacts the topics that have no events, one chunk under each lock.
 func (p *Replica) packTopics(now time.Time) {
-	for slot, more := uint32(0), true; more; {
-		p.mu.Lock()
+	slot := uint32(0)
+	p.update(paced, func() (more bool) {
 		slot, more = p.topics.Pack(slot, int32(now.Unix()/60))
-		p.mu.Unlock()
-	}
+		return more
+	})
 }
 
 // minutesToForget returns for how long a topic has to be unused. An empty topic is kept until its newest event is too

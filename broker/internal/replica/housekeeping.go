@@ -22,7 +22,17 @@ func (p *Replica) Settle() {
 }
 
 // FinishEnforcing completes the removals that changes of policies have left to the background.
-func (p *Replica) FinishEnforcing() { p.policies.finish() }
+func (p *Replica) FinishEnforcing() { p.FinishEnforcingUntil(context.Background()) }
+
+// FinishEnforcingUntil is FinishEnforcing, but leaves the rest to the background when ctx ends.
+func (p *Replica) FinishEnforcingUntil(ctx context.Context) { p.policies.finish(ctx, paced) }
+
+// IsTrimming reports whether many removals may be pending. A snapshot would complete them while Apply waits.
+func (p *Replica) IsTrimming() bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return len(p.policies.pending)+len(p.releases) > 0 || p.policies.finishing.Load() > 0
+}
 
 // Sweep applies the catalog's policies if the log has never had any, once the catalog's quorum has confirmed them.
 func (p *Replica) Sweep(ctx context.Context, view *catalog.View) { p.policies.sweep(ctx, view) }

@@ -9,9 +9,12 @@ const (
 	tailKeep         = 30 * time.Second // after which an event leaves the memory
 	maxFileNameBytes = 255              // of a segment in a snapshot
 
+	maxMisses = 4096 // pages that one step loads before it waits for the others under the lock
+
 	maxLostWithQuorum = 1024 // topics for which one webhook gets a gap at once
 
 	trimChunk     = 4096             // topics or records that retention looks at under one lock
+	scanChunk     = 1024             // records of a segment whose topics are looked up under one lock
 	maxAgeGrace   = 10 * time.Second // for which events are kept longer than their max_age, at most
 	forgetEmpty   = time.Hour        // after which a topic without events is forgotten
 	forgetDeleted = 24 * time.Hour   // after which a deleted topic is forgotten

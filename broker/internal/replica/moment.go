@@ -108,7 +108,28 @@ func (p *Replica) isSettled(q *Query) bool {
 
 // settleTopic completes the removals that are due in one topic, without a pass over the others.
 func (p *Replica) settleTopic(name string) {
-	p.mu.RLock()
+	due := false
+	if p.view(func() { due = p.hasDueRemovals(name) }); due {
+		p.update(paced, func() bool {
+			p.policies.enforce(p.topics.Find(name))
+			return false
+		})
+	}
+}
+
+// trySettleTopic is settleTopic in one attempt. It reports whether that was enough.
+func (p *Replica) trySettleTopic(name string) bool {
+	due := false
+	if miss := p.tryView(func() { due = p.hasDueRemovals(name) }); miss != nil || !due {
+		return miss == nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.try(func() { p.policies.enforce(p.topics.Find(name)) })
+}
+
+// hasDueRemovals reports whether a topic may have events whose removal is due. p.mu is held.
+func (p *Replica) hasDueRemovals(name string) bool {
 	t := p.topics.Lookup(name)
 	due := p.policies.isLogged() && t != nil && t.Exists() && t.Events() > 0 && (len(p.policies.pending) > 0 || p.policies.trims[name] != nil)
 	if !due && t != nil && p.policies.logged.Load().active && (!p.aging.begun || p.aging.due < p.time || p.policies.inPass) {
@@ -117,13 +138,5 @@ func (p *Replica) settleTopic(name string) {
 			return false
 		})
 	}
-	p.mu.RUnlock()
-	if due {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		for ; p.policies.trims[name] != nil; p.yieldLock() {
-			p.policies.runTrims(name, trimChunk)
-		}
-		p.policies.enforce(p.topics.Find(name))
-	}
+	return due
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
@@ -81,14 +82,18 @@ func (p *Replica) ReadCached(q *Query) (got Result, onDisk bool, err error) {
 	if !p.isSettled(q) {
 		return got, true, nil
 	}
-	got, err = p.readPlanned(func() readPlan {
-		plan := p.plan(q)
-		if onDisk = len(plan.files) > 0; onDisk {
-			return readPlan{}
+	var plan readPlan
+	miss := p.tryView(func() {
+		if p.closed {
+			err = ErrGone
+		} else {
+			plan = p.plan(q)
 		}
-		return plan
 	})
-	return got, onDisk, err
+	if miss != nil || len(plan.files) > 0 {
+		return got, true, nil
+	}
+	return plan.Result, false, err
 }
 
 // readPlanned makes a plan under the lock, and reads its files without the lock. If the plan is no longer valid by then, it
@@ -96,12 +101,12 @@ func (p *Replica) ReadCached(q *Query) (got Result, onDisk bool, err error) {
 func (p *Replica) readPlanned(plan func() readPlan) (Result, error) {
 	for {
 		var next readPlan
-		p.mu.RLock()
-		closed := p.closed
-		if !closed {
-			next = plan()
-		}
-		p.mu.RUnlock()
+		closed := false
+		p.view(func() {
+			if closed = p.closed; !closed {
+				next = plan()
+			}
+		})
 		if closed {
 			return Result{}, ErrGone
 		}
@@ -225,7 +230,16 @@ func (p *Replica) walkAll(after, upTo uint64, match func(*topics.Topic) bool, vi
 // load reads the records of a plan that are not in memory. If again is true, the plan is no longer valid: a segment was
 // closed in the meantime, or a damaged index was made again.
 func (p *Replica) load(plan *readPlan) (again bool, err error) {
-	for _, f := range plan.files {
+	for len(plan.files) > 0 && !again && err == nil {
+		p.budget.read(func() { again, err = p.loadSome(plan) })
+	}
+	return again, err
+}
+
+// loadSome is one turn of load. It removes the records that it has read from plan.files.
+func (p *Replica) loadSome(plan *readPlan) (again bool, err error) {
+	for began := time.Now(); len(plan.files) > 0 && time.Since(began) < readTurn; plan.files = plan.files[1:] {
+		f := plan.files[0]
 		r, err := f.span.Read()
 		switch {
 		case errors.Is(err, os.ErrClosed):
@@ -250,8 +264,13 @@ func (p *Replica) Cached(q *Query) bool {
 	if !p.isSettled(q) {
 		return false
 	}
-	p.mu.RLock()
-	defer p.mu.RUnlock()
+	cached := false
+	p.tryView(func() { cached = p.beginsInTail(q) })
+	return cached
+}
+
+// beginsInTail reports whether the first record of the answer to a query is in the tail. p.mu is held.
+func (p *Replica) beginsInTail(q *Query) bool {
 	if p.closed || q.After >= p.position || p.tail.at(q.After+1) != nil {
 		return true
 	}
@@ -264,13 +283,13 @@ func (p *Replica) Cached(q *Query) bool {
 }
 
 // HasNothingFor reports whether the answer to a query is empty now. While a record is being repaired, it is empty for
-// all readers: they are woken after the repair.
-func (p *Replica) HasNothingFor(q *Query) bool {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	if p.closed {
-		return false
-	}
-	plan := p.plan(q)
-	return plan.End && len(plan.Records)+len(plan.Gaps) == 0 || len(p.repairs.running) > 0
+// all readers: they are woken after the repair. It returns false if it would need the disk to tell.
+func (p *Replica) HasNothingFor(q *Query) (nothing bool) {
+	p.tryView(func() {
+		if nothing = !p.closed && len(p.repairs.running) > 0; !nothing && !p.closed {
+			plan := p.plan(q)
+			nothing = plan.End && len(plan.Records)+len(plan.Gaps) == 0
+		}
+	})
+	return nothing
 }

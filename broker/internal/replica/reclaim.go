@@ -90,6 +90,10 @@ func (r *Reclaimer) turn(now time.Time) (more bool) {
 		return false
 	}
 	sealErr := r.partition.sealAll()
+	if free, minimum := r.space(); sealErr == nil && free >= 2*minimum && r.partition.policies.finishing.Load() > 0 {
+		return false // what is copied now may be garbage in a moment
+	}
+	r.partition.update(paced, r.partition.advanceReleases)
 	compacted, compactErr := r.compactOne(now)
 	erasing, eraseErr := r.eraser.step(r, now)
 	err := errors.Join(sealErr, compactErr, eraseErr, r.dropReplaced(now))

@@ -28,6 +28,7 @@ type Options struct {
 	Now     func() time.Time             // nil means time.Now
 	Fatal   func(error)                  // is called when a segment cannot be written; nil panics
 	Waker   Waker                        // nil wakes nobody
+	Budget  *Budget                      // shared by the replicas of a node; nil means one of its own
 }
 
 // Replica is one partition on this node: the state machine that applies the entries of a log. Apply, Snapshot and
@@ -40,6 +41,7 @@ type Replica struct {
 	fatal     func(error)      // nil panics
 	now       func() time.Time // the clock of this node; replicas agree by the time of the log
 	waker     Waker
+	budget    *Budget
 	has       func(internode.Feature) bool
 	removals  removals // for consumers; has its own lock
 	policies  *replicaPolicies
@@ -62,6 +64,7 @@ type Replica struct {
 	wakeups   wakeups
 	rooms     rooms
 	grown     []grownTopic
+	lookahead lookahead
 
 	stagedIDs    idsSlot                   // for the next child
 	inheritedIDs idsSlot                   // from the parent, until the first Restore
@@ -90,8 +93,10 @@ type Replica struct {
 	limitsFrom *protocol.Policy                   // identifies the policies that they come from
 	aging      aging
 	progress   progressCache
-	replaced   []string // paths of files that compaction has replaced, and that snapshots may still name
-	removed    []string // names of files that retention has removed, and that snapshots may still name
+	releases   []*release // oldest first
+	share      int        // see [Replica.spend]; 0 outside an attempt
+	replaced   []string   // paths of files that compaction has replaced, and that snapshots may still name
+	removed    []string   // names of files that retention has removed, and that snapshots may still name
 
 	erasure erasureSchedule
 }
@@ -104,9 +109,12 @@ func New(o Options) *Replica {
 	if o.Has == nil {
 		o.Has = internode.Level(nil).Has
 	}
+	if o.Budget == nil {
+		o.Budget = NewBudget()
+	}
 	p := &Replica{
 		id: o.ID, dir: o.Dir, tailBytes: cmp.Or(o.TailBytes, DefaultTailBytes), catalog: o.Catalog, fatal: o.Fatal, now: o.Now,
-		waker: o.Waker, has: o.Has, replicatedState: newReplicatedState(),
+		waker: o.Waker, budget: o.Budget, has: o.Has, replicatedState: newReplicatedState(),
 	}
 	p.policies = newReplicaPolicies(p)
 	p.policies.guarded = o.Guarded
@@ -206,12 +214,11 @@ func (p *Replica) findRecord(position uint64) (s *segment.Segment, number int, o
 
 // spanOf returns where the record at a position is on file.
 func (p *Replica) spanOf(position uint64) (w segment.Span, ok bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	s, i, ok := p.findRecord(position)
-	if ok {
-		w = s.Span(i)
-	}
+	p.view(func() {
+		if s, i, found := p.findRecord(position); found {
+			w, ok = s.Span(i), true
+		}
+	})
 	return w, ok
 }
 

@@ -89,7 +89,7 @@ func (p *Replica) stampExcess(w segment.Span, l *catalog.Limits, now int64) topi
 }
 
 // oldestRecord returns a topic's oldest retained record. before is the position of its last event but one, if known: of
-// two events that is the oldest, and need not be searched.
+// two events that is the oldest, and need not be searched. Only Apply knows it.
 func (p *Replica) oldestRecord(t *topics.Topic, before uint64) (w segment.Span, ok bool) {
 	if t.Events() == 2 && before != 0 {
 		s, i, found := p.findRecord(before)
@@ -97,11 +97,17 @@ func (p *Replica) oldestRecord(t *topics.Topic, before uint64) (w segment.Span, 
 			return s.Span(i), true
 		}
 	}
+	if before != 0 {
+		if w, ok = p.foundOldest(t); ok {
+			return w, true
+		}
+	}
 	return p.firstAfter(t, t.RetainedAfter())
 }
 
 // removeOldest removes the topic's oldest retained event.
 func (p *Replica) removeOldest(t *topics.Topic, w segment.Span, when topics.Removal) {
+	p.spend()
 	t.First++
 	t.Bytes -= min(t.Bytes, uint64(w.Size()))
 	t.RemovedUpTo, t.RemovedAt = w.Position, when
@@ -110,14 +116,6 @@ func (p *Replica) removeOldest(t *topics.Topic, w segment.Span, when topics.Remo
 	if len(p.consumers) > 0 {
 		p.removals.add(Place{w.Position, t.Name})
 	}
-}
-
-// releaseAll notes in the segments that a topic's events are no longer retained.
-func (p *Replica) releaseAll(t *topics.Topic) {
-	p.eachOf(t, t.RetainedAfter(), func(s *segment.Segment, i int) bool {
-		s.Release(s.Span(i))
-		return true
-	})
 }
 
 // trimAll applies every topic's policy and removes the segments of which nothing is retained. Age is measured by
@@ -132,27 +130,29 @@ func (p *Replica) trimAll(now, logTime time.Time) {
 
 // trimChanged applies changed policies to all topics.
 func (p *Replica) trimChanged(now int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	policies := p.policies.current().id()
-	if p.aging.begun && p.aging.policies == policies || p.policies.held() && p.policies.horizon == 0 {
-		return
-	}
-	p.aging = aging{policies: policies, begun: true, from: p.position, positions: map[int64]uint64{}}
-	end := p.position
-	for slot := range p.topics.Used {
-		if t := p.topics.Loaded(slot); t != nil && t.Exists() {
-			p.policies.catchUp(t)
-			p.trimTopic(t, 0, now)
-			p.aging.include(t, end)
+	var slot, used uint32
+	begun := false
+	p.update(paced, func() bool {
+		if !begun {
+			policies := p.policies.current().id()
+			if p.aging.begun && p.aging.policies == policies || p.policies.held() && p.policies.horizon == 0 {
+				return false
+			}
+			p.aging = aging{policies: policies, begun: true, from: p.position, positions: map[int64]uint64{}}
+			begun, used = true, p.topics.Used
 		}
-		if slot%enforceChunk == enforceChunk-1 {
-			p.yieldLock()
-			if !p.aging.begun {
-				return // another state was restored, or the policies changed
+		if !p.aging.begun {
+			return false // another state was restored, or the policies changed
+		}
+		for end := min(slot+enforceChunk, used); slot < end; slot++ {
+			if t := p.topics.Loaded(slot); t != nil && t.Exists() {
+				p.policies.catchUp(t)
+				p.trimTopic(t, 0, now)
+				p.aging.include(t, p.aging.from)
 			}
 		}
-	}
+		return slot < used
+	})
 }
 
 // IsOverdue reports whether events have expired by now, but not by the time of the log. It waits for another thousandth
@@ -185,37 +185,33 @@ func (p *Replica) dueAges(now time.Time) map[int64]struct{} {
 	return due
 }
 
-// trimAge removes the events that are older than a max_age, of the topics that have it. It reports whether there is
-// more to do.
+// trimAge removes the events that are older than a max_age, of the topics that have it. It is a step, and reports
+// whether there is more to do.
 func (p *Replica) trimAge(age, logTime, now int64) (more bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	if !p.aging.begun {
 		return false // another state was restored, or the policies changed
 	}
 	position, looked, stamp := p.aging.position(age), 0, p.stamper(now)
+	defer func() { p.aging.positions[age] = position }()
 	hasAge := func(t *topics.Topic) bool { return t.Events() > 0 && int64(p.limitsOf(t).Age) == age }
 	for _, s := range p.segments[p.segmentOf(position+1):] {
 		topicOf := p.topics.Matching(s.Index, hasAge)
 		for i := s.After(position); i < s.Len(); i++ {
 			if s.Time(i) >= logTime-age {
 				p.aging.expect(s.Time(i) + age)
-				p.aging.positions[age] = position
 				return false
 			}
-			position = s.Position(i)
+			at := s.Position(i)
 			if t := topicOf(i); t != nil {
-				if p.policies.catchUp(t); t.Retains(position) { // what a policy made due has that entry's stamp
+				if p.policies.catchUp(t); t.Retains(at) { // what a policy made due has that entry's stamp
 					p.removeOldest(t, s.Span(i), stamp.expiry(s.Time(i)+age))
 				}
 			}
-			if looked++; looked == trimChunk {
-				p.aging.positions[age] = position
+			if position, looked = at, looked+1; looked == trimChunk {
 				return true
 			}
 		}
 	}
-	p.aging.positions[age] = position
 	return false
 }
 

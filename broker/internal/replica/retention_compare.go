@@ -37,18 +37,21 @@ func (p *Replica) HasApplied(entry, sequence uint64) bool {
 // CountBefore enforces the policies, and counts the retained events before the first offsets of another replica's topics.
 func (p *Replica) CountBefore(theirs []topics.Topic) (events uint64, err error) {
 	r := p.policies
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if r.held() {
-		return 0, HeldError(p.id)
-	}
-	for _, other := range theirs {
-		if t := p.topics.Lookup(other.Name); t != nil && t.Exists() && t.Epoch == other.Epoch && t.First < other.First {
-			r.enforce(t)
-			events += other.First - min(t.First, other.First)
+	p.update(paced, func() bool {
+		if r.held() {
+			events, err = 0, HeldError(p.id)
+			return false
 		}
-	}
-	return events, nil
+		for ; len(theirs) > 0; theirs = theirs[1:] {
+			other := &theirs[0]
+			if t := p.topics.Lookup(other.Name); t != nil && t.Exists() && t.Epoch == other.Epoch && t.First < other.First {
+				r.enforce(t)
+				events += other.First - min(t.First, other.First)
+			}
+		}
+		return false
+	})
+	return events, err
 }
 
 // HeldError returns the error of a comparison while retention is held.

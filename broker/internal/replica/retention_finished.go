@@ -49,7 +49,7 @@ func (p *Replica) noteGrowth(t *topics.Topic, size uint64) {
 }
 
 // trimGrown ends an entry of publishes. It removes more events from a topic than the entry can have added, and leaves the
-// rest of a drained backlog to the background. p.mu is held for writing.
+// rest of a drained backlog to the background, like whatever needs the disk. p.mu is held for writing.
 func (p *Replica) trimGrown() {
 	for _, g := range p.grown {
 		if g.topic.LastPosition == g.position {
@@ -65,7 +65,7 @@ func (p *Replica) trimFinished(t *topics.Topic, budget int) {
 	q := p.policies.trims[t.Name]
 	if q == nil || q.epoch != t.Epoch {
 		due.before = p.firstUnfinished(t, t.Limits, false) // enough while the holders keep up
-		if budget = due.run(p, t, 0, budget); !exceedsHold(t, &due.limits.Hold, 0, 0) {
+		if p.try(func() { budget = due.run(p, t, 0, budget) }); !exceedsHold(t, &due.limits.Hold, 0, 0) {
 			return
 		}
 		q = &trimQueue{epoch: t.Epoch}
@@ -73,7 +73,7 @@ func (p *Replica) trimFinished(t *topics.Topic, budget int) {
 	due.before, due.stored = p.firstUnfinished(t, t.Limits, true), q.stored
 	q.trims = append(q.trims, due)
 	p.policies.trims[t.Name] = q
-	p.policies.runTrims(t.Name, budget)
+	p.try(func() { p.policies.runTrims(t.Name, budget) })
 }
 
 // run removes at most budget events, and returns what is left of it. stored is the queue's present count.
@@ -122,11 +122,9 @@ func (r *replicaPolicies) trimDueBy(position uint64) string {
 	return ""
 }
 
-// finishTrims completes the trims that are pending. p.mu is held for writing, and released at times.
-func (r *replicaPolicies) finishTrims() {
-	end := r.p.position
-	for topic := r.trimDueBy(end); topic != ""; topic = r.trimDueBy(end) {
-		r.runTrims(topic, trimChunk)
-		r.p.yieldLock()
-	}
+// advanceTrims is a step that works on a trim which a publish up to a position has left. It reports whether there was one.
+func (r *replicaPolicies) advanceTrims(position uint64) bool {
+	topic := r.trimDueBy(position)
+	r.runTrims(topic, trimChunk)
+	return topic != ""
 }

@@ -73,14 +73,15 @@ func (p *Replica) Follow(names []string, positions []uint64, leader *Point) {
 			t.RemovedAt = when
 		}
 	}
-	for i, name := range names {
-		if t := p.topics.Find(name); t != nil && t.Exists() {
-			p.removeUpTo(t, positions[i], when)
+	next := 0
+	p.updateUrgently(func() bool {
+		for end := min(next+enforceChunk, len(names)); next < end; next++ {
+			if t := p.topics.Find(names[next]); t != nil && t.Exists() {
+				p.removeUpTo(t, positions[next], when)
+			}
 		}
-		if i%enforceChunk == enforceChunk-1 {
-			p.yieldLock()
-		}
-	}
+		return next < len(names)
+	})
 	if leader == nil { // also what was removed before a restart
 		p.policies.unlogged.note(p.lostUpTo)
 	}

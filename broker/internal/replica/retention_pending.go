@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"runtime"
+	"context"
 	"slices"
 
 	"github.com/pushd/pushd/broker/catalog"
@@ -12,9 +12,10 @@ import (
 const (
 	enforceChunk = 256 // topics to which changed policies are applied under one lock
 	maxPending   = 32  // enforcements in progress, beyond which Apply works on the oldest
+	longFinish   = 16  // steps after which snapshots and compaction wait for the rest
 )
 
-// enforcement applies a list of policies to topics as they were at one point of the log. Apply does only the first
+// enforcement applies a list of policies to topics as they were at one point of the log. Apply does at most the first
 // chunk. The result does not depend on when the rest is done: a topic catches up before it stores an event, and
 // enforcements commute, since each one only raises the topic's first offset to a value that the log determines.
 type enforcement struct {
@@ -29,39 +30,41 @@ type enforcement struct {
 // schedule enforces policies on the topics with the given prefixes. p.mu is held for writing, and released at times.
 func (r *replicaPolicies) schedule(rules rules, prefixes []string, incoming bool) {
 	e := &enforcement{rules: rules, position: r.p.position, stamp: r.p.stamper(r.p.now().UnixNano()), incoming: incoming, prefixes: prefixes}
-	if !e.step(r.p, r.pending) {
+	if more, _ := r.p.attempt(func() bool { return !e.step(r.p, r.pending) }); more {
 		r.pending = append(r.pending, e)
 	}
-	for len(r.pending) > maxPending {
-		r.advance()
+	if len(r.pending) > maxPending {
+		r.p.updateUrgently(func() bool { return len(r.pending) > maxPending && r.advance() })
 	}
 }
 
-// finish completes the enforcements and trims that are pending. A snapshot does not store them, so it must follow this call.
-func (r *replicaPolicies) finish() {
-	r.p.mu.Lock()
-	defer r.p.mu.Unlock()
-	if n := len(r.pending); n > 0 {
-		for last := r.pending[n-1]; slices.Contains(r.pending, last); {
-			r.advance()
+// finish completes the enforcements, trims and releases that are pending, unless ctx ends. A snapshot does not store
+// them, so it must follow this call.
+func (r *replicaPolicies) finish(ctx context.Context, pace pace) {
+	var last *enforcement
+	var end uint64
+	steps := 0
+	r.p.update(pace, func() bool {
+		if steps++; steps == 1 {
+			if end = r.p.position; len(r.pending) > 0 {
+				last = r.pending[len(r.pending)-1]
+			}
+		} else if steps == longFinish {
+			r.finishing.Add(1)
 		}
+		return ctx.Err() == nil && (slices.Contains(r.pending, last) && r.advance() || r.advanceTrims(end) || r.p.advanceReleases())
+	})
+	if steps >= longFinish {
+		r.finishing.Add(-1)
 	}
-	r.finishTrims()
 }
 
-// advance does a chunk of the oldest enforcement. p.mu is held for writing, and released once.
-func (r *replicaPolicies) advance() {
+// advance is a step that does a chunk of the oldest enforcement. It returns true.
+func (r *replicaPolicies) advance() bool {
 	if r.pending[0].step(r.p, nil) {
 		r.pending = slices.Delete(r.pending, 0, 1)
 	}
-	r.p.yieldLock()
-}
-
-// yieldLock lets waiting publishers and subscribers go first. p.mu is held for writing.
-func (p *Replica) yieldLock() {
-	p.mu.Unlock()
-	runtime.Gosched()
-	p.mu.Lock()
+	return true
 }
 
 // catchUp applies the pending enforcements to one topic. p.mu is held for writing.
@@ -76,7 +79,7 @@ func (r *replicaPolicies) catchUp(t *topics.Topic) {
 func (e *enforcement) step(p *Replica, earlier []*enforcement) (done bool) {
 	for left := enforceChunk; len(e.prefixes) > 0; left-- {
 		e.from = p.topics.EachRetaining(e.prefixes[0], e.from, max(0, left), func(t *topics.Topic) {
-			left--
+			e.from, left = t.Name, left-1
 			for _, other := range earlier {
 				other.apply(p, t)
 			}

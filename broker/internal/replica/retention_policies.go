@@ -56,14 +56,15 @@ type replicaPolicies struct {
 	p       *Replica
 	guarded bool // see [Options]
 
-	logged   atomic.Pointer[Policies] // changes under p.mu
-	trimming sync.Mutex               // held during a pass over the topics; taken before p.mu
-	nextSlot uint32                   // where followRemovals continues; guarded by p.mu
-	pending  []*enforcement           // oldest first; guarded by p.mu
-	trims    map[string]*trimQueue    // by topic; guarded by p.mu
-	unlogged unloggedRemovals         // guarded by p.mu
-	inPass   bool                     // a pass of trim is running; guarded by p.mu
-	settled  uint64                   // the newest start whose earlier removals are complete; guarded by p.mu
+	logged    atomic.Pointer[Policies] // changes under p.mu
+	trimming  sync.Mutex               // held during a pass over the topics; taken before p.mu
+	finishing atomic.Int32             // calls of finish that have turned out to be long
+	nextSlot  uint32                   // where followRemovals continues; guarded by p.mu
+	pending   []*enforcement           // oldest first; guarded by p.mu
+	trims     map[string]*trimQueue    // by topic; guarded by p.mu
+	unlogged  unloggedRemovals         // guarded by p.mu
+	inPass    bool                     // a pass of trim is running; guarded by p.mu
+	settled   uint64                   // the newest start whose earlier removals are complete; guarded by p.mu
 
 	// These apply while retention is held. p.mu guards them.
 	confirmed *catalog.Catalog    // the policies of the last sweep
@@ -119,8 +120,8 @@ func (r *replicaPolicies) apply(c *command.PolicyChange) {
 	if c.Holds || old.Holds() {
 		next.holders, affected = old.holders.edit(c.Holders)
 	}
-	if len(affected) > 0 {
-		r.finishTrims() // a new holder may have open events that are due already
+	if len(affected) > 0 && len(r.trims) > 0 { // a new holder may have open events that are due already
+		r.p.updateUrgently(func() bool { return r.advanceTrims(r.p.position) })
 	}
 	prefixes := []string{""}
 	narrow := old.active && next.active && old.Holds() == next.Holds()

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pushd/pushd/broker/segment"
 )
@@ -34,10 +35,14 @@ func (p *Replica) removeSegments(list []*segment.Segment) {
 	names := slices.Clone(p.removed)
 	p.mu.Unlock()
 	err := writeRemoved(p.dir, names)
+	var took time.Duration
 	for _, s := range list {
+		time.Sleep(min(removeRest*took, maxRemoveRest)) // as in removeReplaced
+		began := time.Now()
 		s.Close()
 		if err == nil {
 			segment.Remove(s.Path)
+			took = time.Since(began)
 			continue
 		}
 		p.mu.Lock()

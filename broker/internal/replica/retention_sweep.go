@@ -36,11 +36,12 @@ func (r *replicaPolicies) sweep(ctx context.Context, view *catalog.View) {
 	p.mu.Unlock()
 	now := p.now()
 	for _, slot := range slots {
-		p.mu.Lock()
-		if t := p.topics.At(slot); t != nil {
-			p.trimTopic(t, 0, now.UnixNano())
-		}
-		p.mu.Unlock()
+		p.update(paced, func() bool {
+			if t := p.topics.At(slot); t != nil {
+				p.trimTopic(t, 0, now.UnixNano())
+			}
+			return false
+		})
 	}
 	r.trimLocked(now, time.Unix(0, logTime))
 	p.mu.Lock()
@@ -57,7 +58,7 @@ func (r *replicaPolicies) trim(now, logTime time.Time) (complete bool) {
 	logged, since := r.logged.Load(), topics.SinceAfter(r.p.momentAt(min(logTime.UnixNano(), r.p.time)))
 	r.inPass = true
 	r.p.mu.Unlock()
-	if r.finish(); !r.held() {
+	if r.finish(context.Background(), paced); !r.held() {
 		r.trimLocked(now, logTime)
 	}
 	r.p.mu.Lock()
@@ -71,8 +72,7 @@ func (r *replicaPolicies) trim(now, logTime time.Time) (complete bool) {
 func (r *replicaPolicies) trimLocked(now, logTime time.Time) {
 	r.p.trimChanged(now.UnixNano())
 	for age := range r.p.dueAges(logTime) {
-		for r.p.trimAge(age, logTime.UnixNano(), now.UnixNano()) {
-		}
+		r.p.update(paced, func() bool { return r.p.trimAge(age, logTime.UnixNano(), now.UnixNano()) })
 	}
 }
 

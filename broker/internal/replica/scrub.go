@@ -79,14 +79,14 @@ func (p *Replica) lacksFile(s *segment.Segment) bool {
 
 // someRecords lists the next records of a segment, none if the segment no longer belongs to the partition.
 func (p *Replica) someRecords(s *segment.Segment, from int) (list []segment.Span) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	if !p.hasSegment(s) {
-		return nil
-	}
-	for i := from; i < s.Len() && len(list) < scrubRecords; i++ {
-		list = append(list, s.Span(i))
-	}
+	p.view(func() {
+		if list = nil; !p.hasSegment(s) {
+			return
+		}
+		for i := from; i < s.Len() && len(list) < scrubRecords; i++ {
+			list = append(list, s.Span(i))
+		}
+	})
 	return list
 }
 

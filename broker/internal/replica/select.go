@@ -193,8 +193,11 @@ func (p *Replica) walkRetained(t *topics.Topic, after, upTo uint64, visit record
 // index alone. It stops at UpTo, or earlier so that Apply need not wait long, and returns where. match must accept only
 // topics of the selectors, unless those are nil.
 func (p *Replica) Places(selectors []protocol.Selector, after, upTo uint64, limit int, match func(topic string) bool) (list []Place, gaps []protocol.Gap, reached uint64) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
+	p.view(func() { list, gaps, reached = p.places(selectors, after, upTo, limit, match) })
+	return list, gaps, reached
+}
+
+func (p *Replica) places(selectors []protocol.Selector, after, upTo uint64, limit int, match func(topic string) bool) (list []Place, gaps []protocol.Gap, reached uint64) {
 	if upTo = min(upTo, p.position); p.closed || upTo <= after {
 		return nil, nil, after
 	}

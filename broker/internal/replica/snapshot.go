@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"context"
 	"io"
 	"path/filepath"
 	"slices"
 
+	"github.com/pushd/pushd/broker/dedupe"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
 )
@@ -20,7 +22,9 @@ type Snapshot struct {
 	partition *Replica
 	head      []byte         // the encoded state up to the topics
 	topics    []topics.Topic // copies; there may be a million, so they are encoded later
-	rest      []byte         // the encoded state after the topics
+	deleted   []byte         // the encoded state between the topics and the event ids
+	ids       *dedupe.IDs    // shares its entries with the partition's table; encoded later too
+	rest      []byte         // the encoded state after the event ids
 	files     []File
 	segments  []*segment.Segment
 	growing   *segment.Segment // the segment that takes more records; nil if there is none
@@ -33,7 +37,7 @@ type Snapshot struct {
 func (p *Replica) Snapshot() (*Snapshot, error) {
 	p.applying.Lock()
 	defer p.applying.Unlock()
-	p.policies.finish()
+	p.policies.finish(context.Background(), urgent)
 	if s := p.growing(); s != nil {
 		if err := s.Flush(); err != nil {
 			return nil, err
@@ -67,7 +71,8 @@ func (p *Replica) capture(list []topics.Topic, count int) *Snapshot {
 			snapshot.files = append(snapshot.files, File{filepath.Base(path), path, s.IndexSize()})
 		}
 	}
-	snapshot.head, snapshot.topics, snapshot.rest = p.encodeHead(count), list, p.encodeRest(snapshot.segments)
+	snapshot.head, snapshot.topics, snapshot.deleted = p.encodeHead(count), list, p.encodeDeleted()
+	snapshot.ids, snapshot.rest = p.dedupe.StartCopy().IDs, p.encodeRest(snapshot.segments)
 	return snapshot
 }
 
@@ -90,7 +95,7 @@ func (s *Snapshot) Persist(w io.Writer) error {
 			return err
 		}
 	}
-	return writeState(w, s.head, s.topics, s.rest)
+	return s.writeState(w)
 }
 
 // Committed is called when the snapshot has replaced the last one. It removes the files that only the last one named.
@@ -103,4 +108,6 @@ func (s *Snapshot) Committed() {
 }
 
 // Release drops the state.
-func (s *Snapshot) Release() { s.head, s.topics, s.rest, s.segments = nil, nil, nil, nil }
+func (s *Snapshot) Release() {
+	s.head, s.topics, s.deleted, s.ids, s.rest, s.segments = nil, nil, nil, nil, nil, nil
+}

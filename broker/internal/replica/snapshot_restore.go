@@ -71,7 +71,7 @@ func (p *Replica) replaceState(next *Replica) {
 	p.replicatedState = next.replicatedState
 	p.removed, p.replaced, p.tail, p.written = next.removed, next.replaced, tail{}, 0
 	p.recentLosses = topics.Losses{Since: next.lostUpTo}
-	p.aging, p.limits = aging{}, nil
+	p.aging, p.limits, p.releases = aging{}, nil, nil
 	p.progress.reset()
 	p.policies.set(next.policies.logged.Load())
 	p.policies.unlogged = next.policies.unlogged

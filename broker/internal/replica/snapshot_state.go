@@ -103,15 +103,18 @@ func (p *Replica) encodeHead(topicCount int) []byte {
 	return b
 }
 
-// encodeRest encodes what comes after the topics. p.mu is held.
-func (p *Replica) encodeRest(segments []*segment.Segment) []byte {
-	b := make([]byte, 0, p.dedupe.Size())
-	b = binary.AppendUvarint(b, uint64(len(p.deletedTopics)))
+// encodeDeleted encodes what comes between the topics and the event ids. p.mu is held.
+func (p *Replica) encodeDeleted() []byte {
+	b := binary.AppendUvarint(nil, uint64(len(p.deletedTopics)))
 	for _, name := range p.deletedTopics {
 		b = wire.AppendBytes(b, name)
 	}
-	b = p.tombstones.Append(b)
-	b = p.producers.Append(p.dedupe.Append(b))
+	return p.tombstones.Append(b)
+}
+
+// encodeRest encodes what comes after the event ids. p.mu is held.
+func (p *Replica) encodeRest(segments []*segment.Segment) []byte {
+	b := p.producers.Append(nil)
 	b = binary.AppendUvarint(b, uint64(len(segments)))
 	for _, s := range segments {
 		b = wire.AppendBytes(b, filepath.Base(s.Path))
@@ -133,33 +136,35 @@ func (p *Replica) encodeRest(segments []*segment.Segment) []byte {
 	return b
 }
 
-// writeState writes a state with its checksum. It encodes some topics at a time.
-func writeState(w io.Writer, head []byte, list []topics.Topic, rest []byte) error {
-	sum := uint32(0)
-	write := func(b []byte) error {
-		sum = crc32.Update(sum, crcTable, b)
-		_, err := w.Write(b)
-		return err
-	}
-	if err := write(head); err != nil {
+// writeState writes a state with its checksum. It encodes some topics and ids at a time.
+func (s *Snapshot) writeState(to io.Writer) error {
+	sum := crc32.New(crcTable)
+	w := io.MultiWriter(to, sum)
+	if _, err := w.Write(s.head); err != nil {
 		return err
 	}
 	var room []byte
-	for chunk := range slices.Chunk(list, stateChunk) {
+	for chunk := range slices.Chunk(s.topics, stateChunk) {
 		room = room[:0]
 		for i := range chunk {
 			if t := &chunk[i]; t.Name != "" { // else the slot is free
 				room = t.AppendTo(room)
 			}
 		}
-		if err := write(room); err != nil {
+		if _, err := w.Write(room); err != nil {
 			return err
 		}
 	}
-	if err := write(rest); err != nil {
+	if _, err := w.Write(s.deleted); err != nil {
 		return err
 	}
-	_, err := w.Write(binary.LittleEndian.AppendUint32(nil, sum))
+	if _, err := s.ids.WriteTo(w); err != nil {
+		return err
+	}
+	if _, err := w.Write(s.rest); err != nil {
+		return err
+	}
+	_, err := to.Write(binary.LittleEndian.AppendUint32(nil, sum.Sum32()))
 	return err
 }
 

@@ -104,9 +104,10 @@ func (p *Replica) recountShared(s *segment.Segment) {
 		return
 	}
 	intact := s.CheckIndex() == nil // a damaged index could make the segment look empty
+	kept := p.listRetained(s)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.hasSegment(s) && (!s.Sealed() || intact) {
-		p.countRetained(s)
+	if kept != nil && p.hasSegment(s) && (!s.Sealed() || intact) {
+		p.countRetained(s, kept)
 	}
 }

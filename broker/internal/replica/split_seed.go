@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -31,7 +32,7 @@ func (p *Replica) PrepareSeed() error {
 	hold := func() { p.retainUntil.Store(new(time.Now().Add(splitRetain))) }
 	hold()
 	defer hold()
-	p.policies.finish()
+	p.policies.finish(context.Background(), paced)
 	if err := p.sealAll(); err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ func (p *Replica) PrepareSeed() error {
 
 // Seed returns the first snapshot of a frozen replica's child. The caller must call release after persisting it.
 func (p *Replica) Seed(split catalog.Split, heir *Replica) (child *Snapshot, release func(), err error) {
-	p.policies.finish()
+	p.policies.finish(context.Background(), urgent)
 	p.files.Lock()
 	if child, err = p.captureSeed(split, heir); err != nil {
 		p.files.Unlock()

@@ -18,21 +18,35 @@ type StartPoint struct {
 }
 
 // FindStart returns the position of a start that is not a cursor.
-func (p *Replica) FindStart(start wire.Start, selectors []protocol.Selector) StartPoint {
+func (p *Replica) FindStart(start wire.Start, selectors []protocol.Selector) (at StartPoint) {
 	topic := OnlyTopic(selectors)
 	if topic != "" && start.Kind != wire.StartLatest {
 		p.settleTopic(topic)
 	}
 	if start.Kind == wire.StartLast && topic == "" {
-		p.mu.RLock()
-		ended, since := p.endAt(start.Time), p.since()
-		p.mu.RUnlock()
-		at := p.lastEvents(selectors, ended, uint64(start.N))
+		var ended, since uint64
+		p.view(func() { ended, since = p.endAt(start.Time), p.since() })
+		at = p.lastEvents(selectors, ended, uint64(start.N))
 		at.Limits.Since, at.Limits.Last = since, LastOf(start)
 		return at
 	}
-	p.mu.RLock()
-	defer p.mu.RUnlock()
+	p.view(func() { at = p.startOf(start, topic) })
+	return at
+}
+
+// FindStartCached is [Replica.FindStart] for a caller that must not block. ok is false if that would take the disk, a
+// search of all topics, or many removals.
+func (p *Replica) FindStartCached(start wire.Start, selectors []protocol.Selector) (at StartPoint, ok bool) {
+	topic := OnlyTopic(selectors)
+	if start.Kind == wire.StartLast && topic == "" || topic != "" && start.Kind != wire.StartLatest && !p.trySettleTopic(topic) {
+		return at, false
+	}
+	ok = p.tryView(func() { at = p.startOf(start, topic) }) == nil
+	return at, ok
+}
+
+// startOf finds any start but -N of several topics. topic is "" unless it is the only one. p.mu is held.
+func (p *Replica) startOf(start wire.Start, topic string) StartPoint {
 	at := StartPoint{Limits: Start{Began: p.position, Last: LastOf(start)}}
 	switch start.Kind {
 	case wire.StartLatest:
@@ -58,8 +72,12 @@ func (p *Replica) FindStart(start wire.Start, selectors []protocol.Selector) Sta
 	if start.Kind != wire.StartLatest { // events that were lost before the reader began are no gap for it
 		at.Position = max(at.Position, p.lostBefore(t))
 	}
-	if t != nil && t.Exists() {
-		at.Seen = t.Last - p.countRecords(t, at.Position, p.position)
+	switch {
+	case t == nil || !t.Exists():
+	case at.Position == t.RetainedAfter():
+		at.Seen = t.First - 1
+	default:
+		at.Seen = t.Last - p.countRecords(t, at.Position, t.LastPosition)
 	}
 	if at.Position < p.lostQuorum { // the only earlier loss that is still ahead
 		at.Limits.Since = p.since()

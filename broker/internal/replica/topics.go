@@ -11,24 +11,24 @@ import (
 
 // eachNamed visits the topics whose names begin with prefix and come after another name, in order, until f returns
 // false. f holds p.mu for reading. There may be a million topics, so the lock is released after every few of them:
-// events may be applied between two calls of f.
+// events may be applied between two calls of f. Each call is a step, which is repeated if it misses a page.
 func (p *Replica) eachNamed(prefix, after string, f func(*topics.Topic) bool) {
 	for from, more := max(prefix, after), true; more; {
-		more = false
-		p.mu.RLock()
-		seen := 0
-		p.topics.Ascend(from, func(t *topics.Topic) bool {
-			switch {
-			case !strings.HasPrefix(t.Name, prefix):
-				return false
-			case seen == scanTopics:
-				from, more = t.Name, true
-				return false
-			}
-			seen++
-			return t.Name <= after || f(t)
+		p.view(func() {
+			more = false
+			seen := 0
+			p.topics.Ascend(from, func(t *topics.Topic) bool {
+				switch from = t.Name; {
+				case !strings.HasPrefix(t.Name, prefix):
+					return false
+				case seen == scanTopics:
+					more = true
+					return false
+				}
+				seen++
+				return t.Name <= after || f(t)
+			})
 		})
-		p.mu.RUnlock()
 	}
 }
 
@@ -46,9 +46,12 @@ func (p *Replica) eachMatching(selectors []protocol.Selector, f func(*topics.Top
 func (p *Replica) eachRetaining(selectors []protocol.Selector, f func(*topics.Topic)) {
 	p.eachSelected(selectors, f, func(prefix string, visit func(*topics.Topic)) {
 		for from, more := "", true; more; more = from != "" {
-			p.mu.RLock()
-			from = p.topics.EachRetaining(prefix, from, scanTopics, visit)
-			p.mu.RUnlock()
+			p.view(func() {
+				from = p.topics.EachRetaining(prefix, from, scanTopics, func(t *topics.Topic) {
+					from = t.Name
+					visit(t)
+				})
+			})
 		}
 	})
 }
@@ -70,11 +73,11 @@ func (p *Replica) eachSelected(selectors []protocol.Selector, f func(*topics.Top
 	}
 	for _, sel := range selectors {
 		if !sel.Pattern() && !matching.Covers(patterns, sel.String()) {
-			p.mu.RLock()
-			if t := p.topics.Find(sel.String()); t != nil {
-				f(t)
-			}
-			p.mu.RUnlock()
+			p.view(func() {
+				if t := p.topics.Find(sel.String()); t != nil {
+					f(t)
+				}
+			})
 		}
 	}
 }

@@ -24,7 +24,7 @@ func agedCursor(f *fixture, selectors []string) string {
 		c.start, c.position = nil, random.Uint64N(1e9)
 		c.limits = replica.Start{Began: 1e9, Since: 2e18 + 1e7*uint64(c.partition), Last: 1000}
 	}
-	r.begin()
+	r.begin(true)
 	return r.cursorText()
 }
 

@@ -42,6 +42,7 @@ type Subscription struct {
 	closed    bool
 
 	avoidDisk bool // see AvoidDisk
+	needsDisk bool // an attempt that had to avoid the disk has failed, and no other has followed; guarded by mu
 	options   optionSet
 }
 
@@ -115,7 +116,10 @@ func (s *Subscription) Cached() bool {
 	r := s.lock()
 	defer s.unlock()
 	// Pull resolves a pending start and reads from there, so resolve it first.
-	return !r.begin() || !slices.ContainsFunc(r.cursors, func(c *partitionCursor) bool {
+	if begun := r.begin(false); !begun || s.needsDisk {
+		return !s.needsDisk
+	}
+	return !slices.ContainsFunc(r.cursors, func(c *partitionCursor) bool {
 		p := s.hub.node.Local(c.partition)
 		return p != nil && !p.Cached(new(c.query(1, 0)))
 	})
@@ -239,7 +243,7 @@ func (s *Subscription) listNodeOf(i int) *listNode {
 	return &s.state.listNodes[i-1] // a reader of several topics is never parked
 }
 
-// AvoidDisk sets whether Pull and Poll stop at events that are only on disk, with a batch that is not up to date. Events
+// AvoidDisk sets whether Pull, Poll and Settle stop at events or indexes that are only on disk, with a batch that is not up to date. Events
 // can leave memory right after [Subscription.Cached], so a caller that must not block needs both. It belongs to the
 // goroutine that pulls.
 func (s *Subscription) AvoidDisk(avoid bool) { s.avoidDisk = avoid }

@@ -27,7 +27,8 @@ func (r *readState) pull(b *page) error {
 	if r.failed == nil && r.hub.node.Running.Err() != nil {
 		r.failed = protocol.ShuttingDown.Errorf("this node is stopping; resume from your cursor on another node")
 	}
-	begun := r.failed == nil && r.begin()
+	r.needsDisk = r.needsDisk && r.avoidDisk
+	begun := r.failed == nil && r.begin(!r.avoidDisk)
 	if r.failed != nil {
 		return r.failed
 	}

@@ -40,6 +40,7 @@ func (c *partitionCursor) readReplica(p *replica.Replica, limit int, upTo uint64
 	onDisk := false
 	if q := c.query(limit, upTo); c.reader.avoidDisk {
 		got, onDisk, err = p.ReadCached(&q)
+		c.reader.needsDisk = c.reader.needsDisk || onDisk
 	} else {
 		got, err = p.Read(&q)
 	}

@@ -19,7 +19,7 @@ func (s *Subscription) Settle(ctx context.Context) {
 	}
 	r := s.lock()
 	defer s.unlock()
-	if !r.begin() && waits {
+	if !r.begin(!s.avoidDisk) && waits {
 		r.beginAtArrival()
 	}
 }
@@ -59,7 +59,7 @@ func (r *readState) beginIfSettled() bool {
 			return false
 		}
 	}
-	return r.begin()
+	return r.begin(false)
 }
 
 // awaitPreparation waits until the reader's starts can become positions.

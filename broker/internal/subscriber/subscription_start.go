@@ -134,8 +134,9 @@ func (r *readState) addStarts(current *catalog.Catalog, members []int, start wir
 }
 
 // begin turns starts into positions, and reports whether every cursor has one. The reader gets no events before: a
-// cursor text that lacks a partition would send the reader back to its start there.
-func (r *readState) begin() bool {
+// cursor text that lacks a partition would send the reader back to its start there. Unless it may wait for the disk, a
+// start that needs it stays a start.
+func (r *readState) begin(wait bool) bool {
 	if r.begun {
 		return true
 	}
@@ -144,7 +145,7 @@ func (r *readState) begin() bool {
 	}
 	all := true
 	for _, c := range r.cursors {
-		all = c.begin() && all
+		all = c.begin(wait) && all
 	}
 	if all {
 		if r.begun = true; r.preparation != nil {
@@ -159,7 +160,7 @@ func (r *readState) begin() bool {
 	return all
 }
 
-func (c *partitionCursor) begin() bool {
+func (c *partitionCursor) begin(wait bool) bool {
 	r := c.reader
 	prepared, isPrepared := r.preparedStart(c)
 	if c.start == nil {
@@ -168,15 +169,27 @@ func (c *partitionCursor) begin() bool {
 	if p := r.hub.node.Local(c.partition); p != nil {
 		c.cancelFetch()
 		if !isPrepared {
-			prepared = p.FindStart(r.hub.withoutHistory(p, *c.start, r.options.has(onlyNew)), c.selectors)
+			prepared, isPrepared = c.findStart(p, wait)
 		}
-		if !c.agrees(p) {
+		if !isPrepared || !c.agrees(p) {
 			return false
 		}
 		c.beginAt(prepared)
 		return true
 	}
 	return c.beginAtFeed() || c.beginAtAnswer()
+}
+
+// findStart asks the local replica for the position of the cursor's start.
+func (c *partitionCursor) findStart(p *replica.Replica, wait bool) (at replica.StartPoint, ok bool) {
+	r := c.reader
+	start := r.hub.withoutHistory(p, *c.start, r.options.has(onlyNew))
+	if wait {
+		return p.FindStart(start, c.selectors), true
+	}
+	at, ok = p.FindStartCached(start, c.selectors)
+	r.needsDisk = r.needsDisk || !ok
+	return at, ok
 }
 
 // withoutHistory replaces a time by the latest event if the subscriber may not read history and the log is ahead of the

@@ -44,7 +44,9 @@ func (s *Subscription) Open(read Read, from Start, owner loop.Owner, done func(*
 	if p := s.Sink.Pager(); p != nil {
 		o.limit, o.paged = p.Limit(), true
 	}
+	avoidDisk(r, true)
 	r.Settle(f.noWait) // first, because Cached needs a position
+	avoidDisk(r, false)
 	if o.paged && !isRecent(r) {
 		o.attempted(nil)
 		return
@@ -58,7 +60,10 @@ func (s *Subscription) Open(read Read, from Start, owner loop.Owner, done func(*
 	}
 	f.loop.Go(loop.Job{
 		Owner: owner, Conn: o.conn, Disk: true, Done: o.attempted, Discard: o.Close,
-		Work: func() error { return o.pull(f.noWait, f.loop.DiskShare(o.limit)) },
+		Work: func() error {
+			r.Settle(f.noWait) // the start itself may have needed the disk
+			return o.pull(f.noWait, f.loop.DiskShare(o.limit))
+		},
 	})
 }
 

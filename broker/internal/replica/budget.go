@@ -1,0 +1,47 @@
+package replica
+
+import (
+	"runtime"
+	"time"
+)
+
+const (
+	minDiskReads = 4                // requests in flight; a sync of the log queues behind no more than these
+	readTurn     = time.Millisecond // for which one read keeps its place while it has more records to load
+
+	minStepRest = time.Millisecond
+	maxStepRest = 20 * time.Millisecond // a step may have been long only because the node was paused
+)
+
+// Budget limits the bulk work of all replicas of a node. It bounds the disk's queue rather than a rate, so it needs no
+// setting for the speed of the disk.
+type Budget struct {
+	reads chan struct{} // holds a value per read from disk
+	steps chan struct{} // holds a value during a step of background work, and the rest after it
+	owed  time.Duration // rest that was too short for a timer; belongs to the step in progress
+}
+
+// NewBudget returns the budget of one node.
+func NewBudget() *Budget {
+	return &Budget{reads: make(chan struct{}, max(minDiskReads, runtime.GOMAXPROCS(0)/2)), steps: make(chan struct{}, 1)}
+}
+
+// read runs a read from disk in its turn. No lock of a replica may be held.
+func (b *Budget) read(f func()) {
+	b.reads <- struct{}{}
+	defer func() { <-b.reads }()
+	f()
+}
+
+// step runs a step of background work in its turn, and then rests for as long as it took. All such work thus takes at
+// most half a processor, and leaves each partition's lock free at least half of the time.
+func (b *Budget) step(f func()) {
+	b.steps <- struct{}{}
+	defer func() { <-b.steps }()
+	began := time.Now()
+	f()
+	if b.owed += time.Since(began); b.owed >= minStepRest {
+		time.Sleep(min(b.owed, maxStepRest))
+		b.owed = 0
+	}
+}

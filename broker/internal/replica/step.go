@@ -1,0 +1,122 @@
+package replica
+
+import "github.com/pushd/pushd/broker/internal/paging"
+
+// A sealed index is a mapped file, so any access to it may need the disk. Code that uses an index therefore runs as a
+// step: a function that is called under p.mu, and that ends at the first page which is not in memory. The page is then
+// loaded without the lock, and the step is called again. So a step resets or resumes whatever it collects.
+
+// pace says whether work keeps to the node's [Budget].
+type pace bool
+
+const (
+	paced  pace = false
+	urgent pace = true // publishes wait for it
+)
+
+// view runs a step under the read lock until it completes.
+func (p *Replica) view(step func()) {
+	var loader paging.Loader
+	for range maxMisses {
+		miss := p.tryView(step)
+		if miss == nil {
+			return
+		}
+		p.budget.read(func() { loader.Load(miss) })
+	}
+	p.mu.RLock() // the page cache is too small for the step
+	defer p.mu.RUnlock()
+	step()
+}
+
+// tryView runs a step under the read lock once. It returns nil if the step has completed.
+func (p *Replica) tryView(step func()) *paging.Miss {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return paging.Attempt(step)
+}
+
+// viewInParts runs a step of background work under the read lock, within the budget, for as long as it reports more.
+func (p *Replica) viewInParts(step func() (more bool)) {
+	p.inParts(paced, func() (more bool, miss *paging.Miss) {
+		miss = p.tryView(func() { more = step() })
+		return more, miss
+	})
+}
+
+// inParts repeats an attempt until it has neither a miss nor more to do. The first is not paced, because most work
+// needs no second.
+func (p *Replica) inParts(pace pace, attempt func() (more bool, miss *paging.Miss)) {
+	loader := paging.Loader{Wide: true}
+	for more, miss := attempt(); more || miss != nil; {
+		switch {
+		case miss != nil && pace == urgent:
+			loader.Load(miss)
+		case miss != nil:
+			p.budget.read(func() { loader.Load(miss) })
+		}
+		if pace == urgent || miss != nil {
+			more, miss = attempt()
+		} else {
+			p.budget.step(func() { more, miss = attempt() })
+		}
+	}
+}
+
+// viewAtOnce is view outside the budget, for a step that publishes wait for.
+func (p *Replica) viewAtOnce(step func()) {
+	p.inParts(urgent, func() (bool, *paging.Miss) { return false, p.tryView(step) })
+}
+
+// update runs a step under the write lock for as long as it reports more, or is interrupted.
+func (p *Replica) update(pace pace, step func() (more bool)) {
+	p.inParts(pace, func() (bool, *paging.Miss) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.attempt(step)
+	})
+}
+
+// updateUrgently is an urgent update for a caller that holds the write lock, which it releases at times.
+func (p *Replica) updateUrgently(step func() (more bool)) {
+	if more, _ := p.attempt(step); more {
+		p.mu.Unlock()
+		defer p.mu.Lock()
+		p.update(urgent, step)
+	}
+}
+
+// shareUsed is the panic that interrupts a step which has removed its share of events.
+type shareUsed struct{}
+
+// attempt runs a step that changes the state, once. A missing page or [Replica.spend] interrupts it, and then more is
+// true. The state must be valid at those points. p.mu is held for writing.
+func (p *Replica) attempt(step func() (more bool)) (more bool, miss *paging.Miss) {
+	p.share, more = trimChunk+1, true
+	defer func() {
+		p.share = 0
+		if r := recover(); r != nil && r != (shareUsed{}) {
+			panic(r)
+		}
+	}()
+	miss = paging.Attempt(func() { more = step() })
+	return more, miss
+}
+
+// spend precedes the removal of a record. Inside an attempt, it ends one that has had its share.
+func (p *Replica) spend() {
+	if p.share > 0 {
+		if p.share--; p.share == 0 {
+			panic(shareUsed{})
+		}
+	}
+}
+
+// try reports whether a step that changes the state has completed in one attempt. p.mu is held for writing.
+func (p *Replica) try(step func()) (done bool) {
+	more, _ := p.attempt(func() bool {
+		step()
+		return false
+	})
+	return !more
+}
