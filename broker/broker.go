@@ -110,6 +110,7 @@ type Broker struct {
 	rewind  atomic.Pointer[Rewind]    // nil: no running reader has a newer state than the stored one
 	hub     *subscriber.Hub
 	repairs *replica.Repairs
+	budget  *replica.Budget
 	feeds   *feed.Set
 	leaders *leaders.Set
 
@@ -150,7 +151,7 @@ func newBroker(o Options) *Broker {
 	o.TailBytes, o.ScrubRate = cmp.Or(o.TailBytes, replica.DefaultTailBytes), cmp.Or(o.ScrubRate, defaultScrubRate)
 	b := &Broker{
 		options: o, partitions: map[uint16]*replica.Replica{}, queues: map[uint16]*queue{},
-		batchers: map[uint16]*batcher{},
+		batchers: map[uint16]*batcher{}, budget: replica.NewBudget(),
 	}
 	b.commits.broker = b
 	b.salt.Store(new(wire.Salt))
@@ -206,7 +207,7 @@ func (b *Broker) ensureReplica(id uint16) *replica.Replica {
 		o := &b.options
 		p = replica.New(replica.Options{
 			ID: id, Dir: filepath.Join(o.Dir, fmt.Sprintf("p%04d", id)), TailBytes: o.TailBytes, Catalog: b.catalog.Load,
-			Guarded: o.Catalog != nil, Has: o.has, Now: o.Now, Fatal: o.Fatal, Waker: b.hub.NewWaker(),
+			Guarded: o.Catalog != nil, Has: o.has, Now: o.Now, Fatal: o.Fatal, Waker: b.hub.NewWaker(), Budget: b.budget,
 		})
 		b.partitions[id] = p
 	}

@@ -32,6 +32,9 @@ func (p *Partition) Snapshot() (*PartitionSnapshot, error) {
 	return (*PartitionSnapshot)(s), err
 }
 
+// PostponesSnapshot reports whether a snapshot would first have to complete many removals, while Apply waits.
+func (p *Partition) PostponesSnapshot() bool { return p.replica().IsTrimming() }
+
 // Restore replaces the state by a snapshot's. dir holds the segments, which are moved into place; it is "" if they are
 // in place.
 func (p *Partition) Restore(state io.Reader, dir string) error {

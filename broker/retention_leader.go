@@ -94,7 +94,7 @@ func (b *Broker) servePolicies(ctx context.Context, req []byte) ([]byte, error) 
 		return nil, err
 	}
 	u := policyUpdate{Retention: Retention{b}, here: here, patience: backgroundConfirm, force: true}
-	defer here.partition.FinishEnforcing() // limits are exact once the change is acknowledged
+	defer here.partition.FinishEnforcing(ctx) // limits are exact once the change is acknowledged, unless that takes seconds
 	return nil, u.run(ctx)
 }
 

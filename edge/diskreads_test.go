@@ -45,8 +45,8 @@ func TestReadsFromDiskDoNotHoldUpALoop(t *testing.T) {
 	if p := s.get("/v1/events?topic=new").page(); p.Cursor != "Q" {
 		t.Errorf("got %+v, want the answer from memory while others read", p)
 	}
-	if n := len(r.begun); n > 0 {
-		t.Errorf("%d reads began while another one was under way", n)
+	if n := len(r.begun); n > 3 {
+		t.Errorf("%d reads began while another one was under way, want at most 3", n)
 	}
 	close(r.read)
 	for range slow {

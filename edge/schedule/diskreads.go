@@ -2,29 +2,31 @@ package schedule
 
 import "sync"
 
-// pullInTurn is how many events a read returns while other reads wait.
-const pullInTurn = 64
+const (
+	pullInTurn    = 64 // events that a read returns while other reads wait
+	parallelReads = 4  // a disk with a millisecond of latency serves several at once
+)
 
-// DiskReads runs reads that may need the disk: outside the loops, one after the other,
-// in the order of their calls.
+// DiskReads runs reads that may need the disk: outside the loops, a few at a time,
+// starting in the order of their calls.
 type DiskReads struct {
-	Tasks *sync.WaitGroup // counts the goroutine that reads
+	Tasks *sync.WaitGroup // counts the goroutines that read
 
 	mu      sync.Mutex // guards what follows
-	running bool
+	running int
 	waiting []func()
 }
 
-// Do runs read when all earlier ones are done. It does not wait. Each connection has at
+// Do runs read when all earlier ones have started, and there is room. It does not wait. Each connection has at
 // most one read.
 func (d *DiskReads) Do(read func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.running {
+	if d.running == parallelReads {
 		d.waiting = append(d.waiting, read)
 		return
 	}
-	d.running = true
+	d.running++
 	d.Tasks.Go(func() {
 		for ; read != nil; read = d.next() {
 			read()
@@ -37,7 +39,7 @@ func (d *DiskReads) next() (read func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.waiting) == 0 {
-		d.running = false
+		d.running--
 		return nil
 	}
 	read, d.waiting[0] = d.waiting[0], nil

@@ -21,11 +21,8 @@ func (p *Replica) Settle() {
 	}
 }
 
-// FinishEnforcing completes the removals that changes of policies have left to the background.
-func (p *Replica) FinishEnforcing() { p.FinishEnforcingUntil(context.Background()) }
-
-// FinishEnforcingUntil is FinishEnforcing, but leaves the rest to the background when ctx ends.
-func (p *Replica) FinishEnforcingUntil(ctx context.Context) { p.policies.finish(ctx, paced) }
+// FinishEnforcing completes the removals that changes of policies have left to the background, unless ctx ends first.
+func (p *Replica) FinishEnforcing(ctx context.Context) { p.policies.finish(ctx, paced) }
 
 // IsTrimming reports whether many removals may be pending. A snapshot would complete them while Apply waits.
 func (p *Replica) IsTrimming() bool {
