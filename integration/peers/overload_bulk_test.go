@@ -1,0 +1,124 @@
+package peers
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/client"
+)
+
+const (
+	snapshotTopics = 333_000
+	snapshotIDs    = 1_000_000 // as many as a partition remembers
+	snapshotRate   = 10_000    // events per second
+	snapshotBatch  = 100
+	snapshotFor    = 25 * time.Second
+	bulkLimit      = 5 * time.Minute
+)
+
+var (
+	_ = addOverload(overload{name: "snapshots", title: "snapshots of 1,000,000 event ids on a slow disk", run: runSnapshots})
+	_ = addOverload(overload{name: "trim", title: "a policy trims 1,000,000 topics", run: runTrim})
+	_ = addOverload(overload{name: "replace", title: "a node with 2.5 GiB is replaced", run: runReplace})
+)
+
+// runSnapshots publishes events of 1 KB with ids to one partition, whose table of ids is full.
+func runSnapshots(t *trial) {
+	disk := newSlowDisk(t.B, t.TempDir())
+	node := t.start(agentOptions{dataDir: disk.dir + "/data", flags: []string{"--partitions", "1"}})
+	c, topics := node.client(t.B), t.scaled(snapshotTopics)
+	publish := func(first, n int, data []byte) error {
+		events := make([]client.Event, n)
+		for i := range events {
+			events[i] = client.Event{Topic: itemTopic((first + i) % topics), ContentType: "text/plain", Data: data}
+		}
+		_, err := c.PublishBatch(t.Context(), events)
+		return err
+	}
+	inParallel(t.B, t.scaled(snapshotIDs/datasetBatch), 4, func(batch int) error { return publish(batch*datasetBatch, datasetBatch, []byte("x")) })
+	data, batches := bytes.Repeat([]byte("x"), 1000), t.scaled(int(snapshotFor/time.Second)*snapshotRate/snapshotBatch)
+	var took time.Duration
+	t.measure([]*agent{node}, func() {
+		began := time.Now()
+		inParallel(t.B, batches, 32, func(batch int) error {
+			time.Sleep(time.Until(began.Add(time.Duration(batch) * snapshotBatch * time.Second / snapshotRate)))
+			return publish(batch*snapshotBatch, snapshotBatch, data)
+		})
+		took = time.Since(began)
+	})
+	t.report("events of 1 KB per second", "%s", thousands(int(float64(batches*snapshotBatch)/took.Seconds())))
+}
+
+// runTrim leaves one of each topic's six events. It measures until the compaction that follows has had some seconds.
+func runTrim(t *trial) {
+	node := t.startOnDataset()
+	admin := node.client(t.B).Admin()
+	t.measure([]*agent{node}, func() {
+		began := time.Now()
+		_, err := admin.PutPolicy(t.Context(), protocol.Policy{Pattern: "item.*", MaxEvents: 1})
+		must(t.B, err)
+		waitLong(t, "the trim", func() error {
+			last, err := admin.Topics(t.Context(), "item.", itemTopic(max(0, t.scaled(datasetTopics)-100)), 100)
+			if err == nil && slices.ContainsFunc(last.Topics, func(topic protocol.TopicInfo) bool { return topic.Events > 1 }) {
+				err = errNone
+			}
+			return err
+		})
+		t.report("duration", "%.0f s", time.Since(began).Seconds())
+		time.Sleep(5 * time.Second)
+	})
+}
+
+// runReplace replaces a dead node of three by an empty one. The node that dies has first filled the others at full speed.
+func runReplace(t *trial) {
+	first := t.startOnDataset("--transfer-mib", "1000")
+	survivors := []*agent{t.start(agentOptions{}), t.start(agentOptions{})}
+	admin := survivors[0].client(t.B).Admin()
+	waitLong(t, "three replicas of each partition", func() error { return votingOn(t, admin, first, survivors[0], survivors[1]) })
+	first.end()
+	waitLong(t, "the removal of the dead node", func() error {
+		_, err := admin.ChangeCluster(t.Context(), protocol.ClusterChange{Kind: protocol.RemoveNode, Node: first.name, Force: true})
+		return err
+	})
+	waitLong(t, "leaders", func() error { return votingOn(t, admin, survivors...) })
+	t.measure(survivors, func() {
+		began := time.Now()
+		spare := t.start(agentOptions{})
+		waitLong(t, "the new node's replicas", func() error { return votingOn(t, admin, spare) })
+		t.report("duration", "%.0f s", time.Since(began).Seconds())
+	})
+}
+
+// votingOn returns nil if each partition has a running leader, and a current voter on each of some nodes.
+func votingOn(t *trial, admin *client.Admin, nodes ...*agent) error {
+	s, err := admin.Cluster(t.Context())
+	for _, p := range s.Partitions {
+		if !slices.ContainsFunc(t.nodes, func(a *agent) bool { return a.name == p.Leader && a.isRunning() }) {
+			return fmt.Errorf("partition %d is led by %q", p.ID, p.Leader)
+		}
+		for _, node := range nodes {
+			if !slices.ContainsFunc(p.Replicas, func(r protocol.ReplicaStatus) bool { return r.Node == node.name && r.Voter && r.Current }) {
+				return fmt.Errorf("partition %d has no current voter on %s", p.ID, node.name)
+			}
+		}
+	}
+	if err == nil && len(s.Partitions) == 0 {
+		return errNone
+	}
+	return err
+}
+
+// waitLong is wait for bulk work. It asks rarely, so as not to add to the load.
+func waitLong(t *trial, what string, ask func() error) {
+	t.Helper()
+	deadline := time.Now().Add(bulkLimit)
+	for err := ask(); err != nil; err = ask() {
+		if time.Now().After(deadline) {
+			t.Fatalf("waiting for %s: %v", what, err)
+		}
+		time.Sleep(250 * time.Millisecond)
+	}
+}
