@@ -11,10 +11,13 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -26,7 +29,7 @@ const stormVariable = "PUSHD_PEERS_STORM"
 const attemptTimeout = 5 * time.Second
 
 type stormPlan struct {
-	Addr      string
+	Addr      netip.AddrPort
 	Secret    []byte
 	Cursor    string
 	Clients   int
@@ -73,7 +76,8 @@ func serveStorm(config string) int {
 // stormClient is one client, and the connection below its TLS. It shares the cores with the nodes, so it saves work:
 // until a node responds, each attempt sends the same ClientHello.
 type stormClient struct {
-	net.Conn // of the current attempt
+	net.Conn          // nil; crypto/tls needs only the methods below
+	socket   *os.File // of the current attempt
 	storm    *storm
 	id       int
 	token    string
@@ -143,10 +147,7 @@ func openWebSocket(conn net.Conn, in *bufio.Reader, token string) error {
 
 // backOff ends a failed attempt, and pauses as the JavaScript client does.
 func (c *stormClient) backOff() {
-	if c.Conn != nil {
-		_ = c.Conn.Close()
-	}
-	c.Conn = nil
+	_ = c.Close()
 	c.failures++
 	c.storm.failed.Add(1)
 	window := min(max(time.Since(c.lost), 500*time.Millisecond), 10*time.Second)
@@ -157,16 +158,16 @@ func (c *stormClient) backOff() {
 }
 
 func (c *stormClient) Write(b []byte) (int, error) {
-	if c.Conn != nil {
-		return c.Conn.Write(b)
+	if c.socket != nil {
+		return c.socket.Write(b)
 	}
 	c.hello = append(c.hello, b...)
 	return len(b), nil
 }
 
 func (c *stormClient) Read(b []byte) (n int, err error) {
-	if c.Conn != nil {
-		return c.Conn.Read(b)
+	if c.socket != nil {
+		return c.socket.Read(b)
 	}
 	if c.early {
 		c.early = false
@@ -176,16 +177,34 @@ func (c *stormClient) Read(b []byte) (n int, err error) {
 		time.Sleep(time.Duration(c.random.Int64N(int64(time.Second))))
 	}
 	for ; ; c.backOff() {
-		dialer := loopbackDialer(net.IPv4(127, 2, 0, byte(1+c.id%16)))
-		dialer.Deadline = time.Now().Add(attemptTimeout)
-		if c.Conn, err = dialer.Dial("tcp", c.storm.Addr); err != nil {
-			continue
-		}
-		_ = c.SetDeadline(dialer.Deadline)
-		_, _ = c.Conn.Write(c.hello) // a failure also fails the read
-		if n, err = c.Conn.Read(b); err == nil {
+		c.socket = c.dial()
+		_ = c.SetDeadline(time.Now().Add(attemptTimeout))
+		_, _ = c.socket.Write(c.hello) // a failure also fails the read
+		if n, err = c.socket.Read(b); err == nil {
 			c.hello = nil
 			return n, nil
 		}
 	}
+}
+
+// dial does not wait for the connection. A net.Dialer would, behind all other clients of this process, and the node
+// would see thousands of silent connections.
+func (c *stormClient) dial() *os.File {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		panic(fmt.Errorf("a socket for each of %d clients: %w", c.storm.Clients, err))
+	}
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1)
+	_ = unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 2, 0, byte(1 + c.id%64)}}) // each address has all ephemeral ports
+	_ = unix.Connect(fd, &unix.SockaddrInet4{Addr: c.storm.Addr.Addr().As4(), Port: int(c.storm.Addr.Port())})
+	return os.NewFile(uintptr(fd), "client")
+}
+
+func (c *stormClient) SetDeadline(t time.Time) error      { return c.socket.SetDeadline(t) }
+func (c *stormClient) SetWriteDeadline(t time.Time) error { return c.socket.SetWriteDeadline(t) }
+
+func (c *stormClient) Close() error {
+	defer func() { c.socket = nil }()
+	return c.socket.Close()
 }

@@ -3,6 +3,7 @@ package peers
 import (
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"os"
 	"time"
 
@@ -25,7 +26,7 @@ var (
 func runStorm(t *trial, impatient bool) {
 	t.secure = newSecurity(t.B, newRSACertificate(t.B))
 	node := t.startThree(agentOptions{})[0]
-	plan := stormPlan{Addr: node.addr, Secret: t.secure.secret, Clients: t.scaled(stormClients), Impatient: impatient}
+	plan := stormPlan{Addr: netip.MustParseAddrPort(node.addr), Secret: t.secure.secret, Clients: t.scaled(stormClients), Impatient: impatient}
 	plan.Cursor = publishMissed(t, node.client(t.B), stormCalm+plan.Clients)
 	config, err := json.Marshal(plan)
 	must(t.B, err)
