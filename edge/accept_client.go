@@ -16,6 +16,7 @@ import (
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/http1"
+	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/internal/httpconn"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/edge/netpoll"
@@ -54,9 +55,11 @@ func (s *Server) Serve(l net.Listener, o ListenerOptions) error {
 			return err
 		}
 		o.loopTLS = o.TLS != nil && !s.options.noEpoll && s.checkTLS(o.TLS)
-		waiting := newArrivals(s.options.Limits.Connections)
+		waiting, accepted := newArrivals(s.options.Limits.Connections), 0
 		enter = func(in netpoll.Incoming) error {
-			arriving.Go((&arrival{o, s, in.Conn, waiting.enter(in.Conn)}).serve)
+			arriving.Go((&arrival{o, s, in.Conn, waiting, waiting.enter(in.Conn)}).serve)
+			accepted++
+			s.paceAccepts(accepted)
 			return nil
 		}
 	} else if !s.options.noEpoll {
@@ -94,9 +97,10 @@ var errTooManyArrivals = errors.New("closed during its handshake, because too ma
 // arrival is a connection during its PROXY header and TLS handshake.
 type arrival struct {
 	ListenerOptions
-	server *Server
-	conn   net.Conn
-	leave  func() bool // removes it from arrivals; false if it was closed because there were too many
+	server   *Server
+	conn     net.Conn
+	arrivals *arrivals   // nil: it has left them permanently
+	leave    func() bool // removes it from arrivals; false if it was closed because there were too many
 }
 
 // serve reads the PROXY header, does the TLS handshake, and gives the connection
@@ -121,6 +125,7 @@ func (a *arrival) serve() {
 	}
 	if limit := s.acquire(from); limit != limits.None {
 		a.leave()
+		a.arrivals = nil
 		a.serveExcess(ctx, from, limit)
 		return
 	}
@@ -178,7 +183,9 @@ func (a *arrival) findClient(ctx context.Context) (*limits.Client, error) {
 }
 
 func (a *arrival) shakeHands(ctx context.Context, from *limits.Client) (*tls.Conn, error) {
-	c := a.conn
+	gated := &gatedConn{Conn: a.conn, enter: func(w admission.Work) (func(), error) { return a.awaitTurn(ctx, w) }}
+	defer gated.open()
+	var c net.Conn = gated
 	if a.loopTLS {
 		c = netpoll.NewTLSTransport(c, from.Address(c))
 	} else {

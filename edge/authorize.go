@@ -14,6 +14,9 @@ import (
 // body arrives, so the handler receives the body only while the credential is unchanged.
 // Otherwise the request starts over, and gets the response that a new one would get.
 func (s *Server) serveAuthorized(w *tracker, r *http.Request, route *api.Route, h api.Handler) error {
+	if route.Public {
+		return s.servePublic(w, r, h)
+	}
 	var body *guardedBody
 	for {
 		authorized, err := s.identifier.Authorize(r, route)

@@ -52,7 +52,8 @@ type site struct {
 	t              testing.TB
 	addr           string
 	url            string
-	opened, closed chan struct{} // one signal per reader
+	transport      http.RoundTripper // of do; nil: the default
+	opened, closed chan struct{}     // one signal per reader
 }
 
 type reader = fanout.Reader
@@ -87,6 +88,11 @@ func (presenceOff) Count(context.Context, string) (int, error) {
 }
 
 func newSite(t testing.TB, change ...func(*Options)) *site {
+	t.Helper()
+	return newSiteWith(t, serve, change...)
+}
+
+func newSiteWith(t testing.TB, serve func(testing.TB, *Server) *site, change ...func(*Options)) *site {
 	t.Helper()
 	b := broker.New(broker.Options{Self: "self", Dir: t.TempDir(), TailBytes: 256 << 10}) // small, so that slow readers read from files
 	c := &catalog.Catalog{ClusterID: "c1", Policies: []protocol.Policy{{Pattern: "few.**", MaxEvents: 2}}}
@@ -158,7 +164,7 @@ func (s *site) do(method, path, body string, headers ...string) answer {
 		r.Header.Add(headers[i], headers[i+1])
 	}
 	r.Host = r.Header.Get("Host")
-	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := http.Client{Transport: s.transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	resp, err := client.Do(r)
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", method, path, err)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/internal/loop"
 )
 
@@ -30,7 +31,8 @@ func metered(h http.Handler, m *loop.Memory) http.HandlerFunc {
 		m.Add(http2StreamBytes)
 		defer func() { m.Add(-http2StreamBytes - 2*s.received) }()
 		r.Body = s
-		h.ServeHTTP(s, r)
+		client := &admission.Client{Request: r} // the context ends when it leaves
+		h.ServeHTTP(s, r.WithContext(client.Context(r.Context())))
 	}
 }
 
@@ -43,11 +45,16 @@ func (s *meteredStream) Read(b []byte) (int, error) {
 	}
 	s.received += n
 	if err := s.memory.Grow(2*n, s.received); err != nil {
-		s.memory.Add(-2 * s.received)
-		s.received, s.rejected = 0, true
+		s.refund()
 		return 0, err
 	}
 	return n, err
+}
+
+// refund stops charging for the body of a rejected request.
+func (s *meteredStream) refund() {
+	s.memory.Add(-2 * s.received)
+	s.received, s.rejected = 0, true
 }
 
 // Write charges b while flow control blocks it. Without memory it resets the stream.

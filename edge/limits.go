@@ -23,6 +23,19 @@ const (
 	maxExcess           = 256 // open connections beyond a limit, on all loops together
 	maxExcessHandshakes = 8   // concurrent TLS handshakes of such connections
 
+	// Clients that wait for a handshake or a token check may hold a quarter as much as the memory budget, within bounds.
+	waitingShare    = 4
+	minWaitingBytes = 4 << 20
+	maxWaitingBytes = 256 << 20
+
+	// While the gate is crowded, a TLS listener pauses after so many connections. That still empties a kernel queue of
+	// 4,096 long before its clients give up.
+	crowdedAccepts = 3
+	crowdedPause   = time.Millisecond
+
+	bodyReaderBytes = 48 << 10 // a handler that waits for a body: its goroutine and first buffer
+	http2FrameBytes = 16 << 10 // net/http allocates the length that a frame claims, before anyone is authenticated
+
 	minClientMemory = 8 << 20 // room for the largest message
 
 	maxListedTopics = 20   // topics of one connection in a list of connections

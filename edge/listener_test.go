@@ -282,7 +282,8 @@ func TestAHandshakeThatStallsIsEndedInTime(t *testing.T) {
 			s := New(Options{Broker: noBroker{}})
 			here, there := net.Pipe()
 			began := time.Now()
-			go (&arrival{d, s, here, newArrivals(0).enter(here)}).serve()
+			waiting := newArrivals(0)
+			go (&arrival{d, s, here, waiting, waiting.enter(here)}).serve()
 			if d.ProxyProtocol {
 				_, _ = io.WriteString(there, "PROXY TCP4 192.0.2.1 ")
 			}

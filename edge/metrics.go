@@ -27,6 +27,9 @@ type Stats struct {
 	Readers         int64 // clients that read events, by any transport
 	SharedReaders   int64 // readers that serve several subscriptions
 
+	AdmissionsWaiting int64             // TLS handshakes and token checks that wait for a processor
+	AdmissionsRefused map[string]uint64 // those that got none, by reason: full, timeout or left
+
 	ClientMemory      int64 // bytes held for clients, partly estimated
 	ClientMemoryLimit int64 // see Limits.ClientMemoryBytes; 0: none
 
@@ -60,5 +63,8 @@ func (s *Server) Stats() Stats {
 	t.LimitsReached["publish_rate"] = s.options.Auth.RateLimited()
 	t.ClientMemory, t.ClientMemoryLimit = s.loops.Memory.Usage()
 	t.LimitsReached["client_memory"] = s.loops.Memory.Reached()
+	t.LimitsReached["unverified_memory"] = s.loops.Memory.Unverified.Dropped.Load()
+	waiting, refused := s.gate.Stats()
+	t.AdmissionsWaiting, t.AdmissionsRefused = int64(waiting), refused
 	return t
 }

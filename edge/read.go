@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/pushd/pushd/edge/access"
@@ -76,8 +77,8 @@ func (t *readRoute) authenticate(r *httpconn.Request) {
 	switch known, later, err := s.identifier.Recall(cred); {
 	case later:
 		var who *auth.Principal
-		r.Await(func() (err error) {
-			who, err = s.identifier.Identify(s.running, from, r.Request, cred)
+		r.Await(func(ctx context.Context) (err error) {
+			who, err = s.identifier.Identify(ctx, from, r.Request, cred)
 			return err
 		}, func(err error) { t.open(r, who, err) })
 	case err != nil:

@@ -103,7 +103,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}()
 	if err := s.dispatch(t, r); err != nil {
 		s.recordRequest(r, t.who, "", err)
-		api.DropBody(w, r)
+		s.dropBody(w, r)
 		s.refuse(t, r, nil, err)
 	}
 }

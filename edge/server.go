@@ -25,6 +25,7 @@ import (
 	"github.com/pushd/pushd/edge/compress"
 	"github.com/pushd/pushd/edge/http1"
 	"github.com/pushd/pushd/edge/http2"
+	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/internal/fanout"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/metrics"
@@ -112,6 +113,7 @@ type Server struct {
 	http2Conns   *http2.Listener // the connections that http serves
 	tasks        sync.WaitGroup  // goroutines that do what would block a loop
 	loops        *loop.Group
+	gate         *admission.Gate // of handshakes and token checks
 	compressor   compress.Compressor
 	pulls        waitingPulls
 
@@ -166,12 +168,14 @@ func newServer(o Options, source fanout.Source) *Server {
 		Metrics: &s.metrics, Limits: o.Limits.ofSessions(), Draining: s.draining, Running: s.running,
 	}
 	s.loops = loop.NewGroup(loop.Options{Loops: o.loops, NoEpoll: o.noEpoll, Log: o.Log, Limiter: &s.limiter, Tasks: &s.tasks, Worker: s.newWorker, MemoryBytes: o.Limits.ClientMemoryBytes})
+	s.gate = admission.NewGate(o.loops, s.waitingBytes)
 	s.history.Memory = s.loops.Memory.Usage
 	s.publishing.Rejected = batchRejections{s}
 	s.publishing.Memory = &s.loops.Memory
 	s.routes = s.routeTable()
 	s.events = &s.routes[slices.IndexFunc(s.routes, func(r api.Route) bool { return r.Path == eventsPath })]
 	if o.Auth != nil {
+		o.Auth.Admit = s.admitToken
 		o.Auth.OnRevoked = func() {
 			s.pulls.endRevoked()
 			s.visitSessions((*session.Session).CheckRevoked)
@@ -190,6 +194,7 @@ func newHTTPServer(s *Server) *http.Server {
 	o := &s.options
 	return &http.Server{
 		Handler: metered(s, &s.loops.Memory), Protocols: protocols, ReadHeaderTimeout: o.Limits.HandshakeTimeout, IdleTimeout: o.Limits.IdleTimeout, MaxHeaderBytes: http1.MaxHeaderBytes,
+		HTTP2:     &http.HTTP2Config{MaxReadFrameSize: http2FrameBytes},
 		ErrorLog:  slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
 		ConnState: s.httpState, ConnContext: s.withClient, BaseContext: func(net.Listener) context.Context { return s.running },
 	}

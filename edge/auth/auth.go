@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -69,8 +68,11 @@ type Auth struct {
 	// not block, and may be nil. Set it before the first use.
 	CaughtUp func() error
 
-	OnRevoked func()        // called after keys were removed or changed, or tokens revoked; set it before Run
-	verifying chan struct{} // a semaphore: one element for each signature check in progress
+	OnRevoked func() // called after keys were removed or changed, or tokens revoked; set it before Run
+
+	// Admit waits until a signature may be checked, and returns the function that ends the check. nil means no
+	// limit. Set it before the first use.
+	Admit func(context.Context) (leave func(), err error)
 
 	mu            sync.Mutex                       // guards what follows
 	recent, older map[[sha256.Size]byte]*Principal // verified tokens by their hash; older has those that were not used recently
@@ -89,7 +91,6 @@ func Open(o Options) (*Auth, error) {
 	}
 	a.recheck = make(chan struct{}, 1)
 	a.parser, a.claims = newParser(o.Issuer, o.Audience)
-	a.verifying = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 	if a.log == nil {
 		a.log = slog.New(slog.DiscardHandler)
 	}
@@ -194,11 +195,6 @@ func (a *Auth) known(credential string) (*Principal, error) {
 	if p, ok, err := a.Recall(credential); ok {
 		return p, err
 	}
-	a.verifying <- struct{}{}
-	defer func() { <-a.verifying }()
-	if p, ok, err := a.Recall(credential); ok { // another request with the same token was faster
-		return p, err
-	}
 	p, err := a.verify(credential)
 	if err != nil {
 		return nil, err
@@ -209,15 +205,30 @@ func (a *Auth) known(credential string) (*Principal, error) {
 	return a.unlessRevoked(p)
 }
 
+// admitted is known, after waiting for Admit if there is a signature to check.
+func (a *Auth) admitted(ctx context.Context, credential string) (*Principal, error) {
+	if p, ok, err := a.Recall(credential); ok {
+		return p, err
+	}
+	if a.Admit != nil {
+		leave, err := a.Admit(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+	}
+	return a.known(credential) // recalls it again: another request with the same token may have been faster
+}
+
 // Identify returns the principal of a token or an API key. If it does not know the
 // token's key, it fetches the issuer's keys, but at most once in jwksPause, because
 // clients can invent key ids. It delays the error for a forged token, so that one
 // connection can't cause much work. While the issuer's keys are unavailable, the error
 // has the temporary code [protocol.Overloaded].
 func (a *Auth) Identify(ctx context.Context, credential string) (*Principal, error) {
-	p, err := a.known(credential)
+	p, err := a.admitted(ctx, credential)
 	if err == errUnknownKey {
-		p, err = a.withFreshKeys(ctx, a.issuedAt(credential), func() (*Principal, error) { return a.known(credential) })
+		p, err = a.withFreshKeys(ctx, a.issuedAt(credential), func() (*Principal, error) { return a.admitted(ctx, credential) })
 	}
 	switch err {
 	case errUnknownKey:

@@ -406,18 +406,22 @@ func TestTokensThatWereVerifiedLatelyAreRemembered(t *testing.T) {
 func TestATokenThatManySendAtOnceIsVerifiedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := openTestAuth(t, Options{}, testSecret, "")
-		a.verifying = make(chan struct{}, 1)
+		turn := make(chan struct{}, 1)
+		a.Admit = func(context.Context) (func(), error) {
+			turn <- struct{}{}
+			return func() { <-turn }, nil
+		}
 		text := token(t, ann(nil))
-		a.verifying <- struct{}{}
+		turn <- struct{}{}
 		found := make(chan *Principal, 2)
 		for range cap(found) {
 			go func() {
-				p, _ := a.known(text)
+				p, _ := a.Identify(t.Context(), text)
 				found <- p
 			}()
 		}
 		synctest.Wait()
-		<-a.verifying
+		<-turn
 		if p, q := <-found, <-found; p == nil || p != q {
 			t.Errorf("two clients with one token: got the principals %p and %p, want the same", p, q)
 		}

@@ -12,5 +12,5 @@
 //	sign                making tokens and API keys
 //
 // If a key is removed from its file, the connections of its clients end within a
-// second. At most half of the processors verify signatures at the same time.
+// second. [Auth.Admit] limits how many signatures are verified at the same time.
 package auth

@@ -85,7 +85,7 @@ func errMalformed(err error) error {
 }
 
 func errHeadTooLarge() error {
-	return protocol.HeadTooLarge.Errorf("the request line and headers have more than %d bytes", MaxHeaderBytes)
+	return protocol.HeadTooLarge.Errorf("the request line and headers have more than %d bytes; keep them within %d, which HTTP/2 also accepts", MaxHeaderBytes+headSlack, MaxHeaderBytes)
 }
 
 // checkHead makes the checks of http.Server that http.ReadRequest lacks. Without them,

@@ -52,7 +52,15 @@ func tlsTransportOf(c net.Conn) *tlsTransport {
 // canServeTLS reports whether loops can serve a TLS connection.
 func canServeTLS(c net.Conn) bool {
 	s := tlsTransportOf(c)
-	return s != nil && IsSocket(s.conn)
+	return s != nil && IsSocket(s.socket())
+}
+
+// socket returns the connection without a wrapper that only serves the handshake.
+func (s *tlsTransport) socket() net.Conn {
+	if w, ok := s.conn.(interface{ Socket() net.Conn }); ok {
+		return w.Socket()
+	}
+	return s.conn
 }
 
 func (s *tlsTransport) Read(b []byte) (int, error) {
@@ -113,7 +121,7 @@ func (s *tlsTransport) SetWriteDeadline(t time.Time) error {
 // addTLS takes over a TLS connection. It reports it as readable, because TLS may have read
 // data already.
 func (p *epoll) addTLS(s *tlsTransport, t *tls.Conn, key uint64) (int32, error) {
-	fd, err := takeDescriptor(s.conn)
+	fd, err := takeDescriptor(s.socket())
 	if err != nil {
 		return 0, err
 	}

@@ -109,6 +109,8 @@ var instruments = []instrument{
 	counter("pushd.connection.accepted", "{connection}", "Connections accepted.", func(r *Reading) uint64 { return r.Edge.Accepted }),
 	counter("pushd.connection.to_http", "{connection}", "Connections that were handed off from an event loop to net/http.", func(r *Reading) uint64 { return r.Edge.ToHTTP }),
 	counter("pushd.handshake.failures", "{connection}", "Connections without a valid TLS handshake or PROXY header in time.", func(r *Reading) uint64 { return r.Edge.FailedHandshakes }),
+	gauge("pushd.admission.waiting", "{client}", "TLS handshakes and token checks that wait for a processor.", func(r *Reading) int64 { return r.Edge.AdmissionsWaiting }),
+	counters("pushd.admission.refused", "{client}", "TLS handshakes and token checks that were not done, by reason.", "reason", func(r *Reading) map[string]uint64 { return r.Edge.AdmissionsRefused }),
 	counters("pushd.limit.reached", "{time}", "Times a client reached a limit, by limit.", "limit", func(r *Reading) map[string]uint64 { return r.Edge.LimitsReached }),
 	gauge("pushd.revocations", "{revocation}", "Stored token revocations, including those that have expired since the last change.", func(r *Reading) int { return r.Revocations }),
 	counters("pushd.refusals", "{refusal}", "Requests and commands rejected, by error code.", "code", func(r *Reading) map[string]uint64 { return r.Edge.Refusals }),

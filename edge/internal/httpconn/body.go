@@ -1,6 +1,7 @@
 package httpconn
 
 import (
+	"net/http"
 	"sync"
 
 	"github.com/pushd/pushd/edge/internal/loop"
@@ -65,4 +66,8 @@ func (q *body) Read(b []byte) (n int, err error) {
 	}
 }
 
-func (q *body) Close() error { return nil }
+// Close interrupts a Read that waits for the client.
+func (q *body) Close() error {
+	q.end(http.ErrBodyReadAfterClose)
+	return nil
+}

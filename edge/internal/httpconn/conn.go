@@ -22,6 +22,7 @@ type Conn struct {
 	exchange  *exchange // nil: no handler runs, and no body is incomplete
 	pending   bool      // see Defer
 	waiting   bool      // see Request.Await
+	partial   bool      // the start of a request is buffered
 	afterPOST bool      // the last request was a POST; some clients send a line break after it
 
 	EndedPolls uint8 // consecutive long polls that began past the end of their topics
@@ -47,9 +48,24 @@ func (c *Conn) Consume(b []byte) int {
 	case c.conn.Backlog() > 0:
 		c.conn.Pause() // the client must read the last response first
 	default:
-		return c.consumeHead(b)
+		n := c.consumeHead(b)
+		c.trackPartial(n, b)
+		return n
 	}
 	return 0
+}
+
+// trackPartial limits the time and memory of an incomplete request, after consumeHead has used n bytes of b. Nobody
+// has looked at its credential yet.
+func (c *Conn) trackPartial(n int, b []byte) {
+	switch {
+	case n == 0 && len(bytes.TrimLeft(b, "\r\n")) > 0:
+		c.partial = true
+		c.conn.ReceivingUnverified(len(b), c.server.HeadTimeout)
+	case c.partial:
+		c.partial = false
+		c.conn.Receiving(0, 0)
+	}
 }
 
 // Handle implements [loop.Handler].
@@ -79,7 +95,7 @@ func (c *Conn) receivedEOF() {
 		c.conn.Pause()
 	case c.pending && x != nil && x.isPoll:
 		c.conn.Close()
-	case c.pending, c.conn.Backlog() > 0:
+	case c.pending, c.waiting, c.conn.Backlog() > 0:
 		c.conn.Pause()
 	case c.conn.HasInput() && x == nil:
 		c.refuseHead(protocol.BadRequest.Errorf("the request is incomplete"))

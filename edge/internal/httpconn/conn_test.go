@@ -1,6 +1,7 @@
 package httpconn
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -38,7 +39,7 @@ func (*paths) Refuse(*Request, error) {}
 
 func (*paths) Serve(r *Request) {
 	r.Conn.Raw().Admit(1)
-	r.Await(func() error { return nil }, func(error) { r.Conn.RespondBytes([]byte("<responder>"), false) })
+	r.Await(func(context.Context) error { return nil }, func(error) { r.Conn.RespondBytes([]byte("<responder>"), false) })
 }
 
 func (*paths) ServeHTTP(w http.ResponseWriter, _ *http.Request) {

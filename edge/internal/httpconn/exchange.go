@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/http1"
+	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/protocol"
@@ -39,7 +40,8 @@ func (x *exchange) Active() bool { return x.owner.Active() && x.owner.exchange =
 func (x *exchange) startHandler(head *http.Request) {
 	c := x.owner
 	l, d := c.conn.Loop(), c.conn.ID()
-	ctx, cancel := context.WithCancel(c.server.Running)
+	client := &admission.Client{Request: head}
+	ctx, cancel := context.WithCancel(client.Context(c.server.Running))
 	if c.conn.Client != nil {
 		ctx = limits.WithClient(ctx, c.conn.Client)
 	}
@@ -56,7 +58,7 @@ func (x *exchange) startHandler(head *http.Request) {
 		c.conn.ExpireAfter(api.BodyTimeout)
 	}
 	l.Go(loop.Job{
-		Owner: x, Conn: d,
+		Owner: x, Conn: d, Client: client,
 		Work: func() error { return runHandler(c.server.Handler, w, r) },
 		Done: func(err error) {
 			if err != nil {
@@ -145,9 +147,15 @@ func (x *exchange) charge(n int) error {
 
 // AbortInput implements [loop.Aborter].
 func (c *Conn) AbortInput(reason *protocol.Error) {
-	if reason == nil {
+	switch {
+	case c.partial && reason == nil:
+		c.server.Metrics.Reached.Add(limits.Handshake)
+		c.conn.Close()
+	case c.partial:
+		c.refuseHead(reason)
+	case reason == nil:
 		c.exchange.abortBody(os.ErrDeadlineExceeded)
-	} else {
+	default:
 		c.exchange.abortBody(reason)
 	}
 }
@@ -184,6 +192,7 @@ func (x *exchange) bodyEnded() {
 // endHandler ends the handler's part, after its response or when the connection is closed.
 func (x *exchange) endHandler() {
 	x.cancel()
+	x.cancel = nil // its context holds the request, and the rest of the body may take long
 	if x.body != nil {
 		x.body.end(io.ErrUnexpectedEOF)
 		x.body = nil

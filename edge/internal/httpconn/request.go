@@ -1,10 +1,12 @@
 package httpconn
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/edge/http1"
+	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/internal/loop"
 )
 
@@ -45,13 +47,13 @@ func (r *Request) Respond() { r.Conn.Respond(r.Writer(), r.Close) }
 func (r *Request) Refuse(err error) { r.responder.Refuse(r, err) }
 
 // Await runs work outside the loop, and then done unless the connection has closed. Later
-// input waits until then.
-func (r *Request) Await(work func() error, done func(error)) {
-	c := r.Conn
-	c.waiting = true
-	c.conn.Pause()
+// input waits until then. The context carries an [admission.Client].
+func (r *Request) Await(work func(context.Context) error, done func(error)) {
+	c, client := r.Conn, &admission.Client{Request: r.Request}
+	ctx := client.Context(c.server.Running)
+	c.waiting = true // but not paused, so that the loop sees the client leave
 	c.conn.ExpireAfter(loop.ResponseTimeout)
-	c.conn.Loop().Go(loop.Job{Owner: c, Conn: c.conn.ID(), Work: work, Done: func(err error) {
+	c.conn.Loop().Go(loop.Job{Owner: c, Conn: c.conn.ID(), Client: client, Work: func() error { return work(ctx) }, Done: func(err error) {
 		c.waiting = false
 		c.conn.Continue(func() { done(err) })
 	}})

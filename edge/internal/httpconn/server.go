@@ -61,7 +61,7 @@ func (s *Server) Accept(c *loop.Conn) {
 func CloseIfIdle(conn *loop.Conn) {
 	c, ok := conn.Handler().(*Conn)
 	left, timed := conn.TimeLeft()
-	if !ok || !timed || c.pending || conn.Paused() || conn.Backlog() > 0 || conn.Client.Refused() != limits.None {
+	if !ok || !timed || c.pending || c.waiting || conn.Paused() || conn.Backlog() > 0 || conn.Client.Refused() != limits.None {
 		return
 	}
 	whole := c.server.HeadTimeout

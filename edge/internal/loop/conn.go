@@ -153,6 +153,7 @@ func (c *Conn) forget() {
 	if l.corked == c {
 		l.corked = nil
 	}
+	c.clientClosed()
 	c.Leave()
 	c.keepRest(nil)
 	c.dropBacklog()

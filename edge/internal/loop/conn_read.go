@@ -14,6 +14,7 @@ func (c *Conn) Receive() {
 	case err == netpoll.ErrWouldBlock:
 		return
 	case err == nil && n == 0:
+		c.clientClosed()
 		c.handler.Handle(EOF)
 		return
 	case err != nil:
@@ -35,6 +36,7 @@ func (c *Conn) input(b []byte) {
 	c.Cork(func() { rest = c.consume(b) })
 	if !c.Closed() {
 		c.keepRest(rest)
+		c.chargeUnverified()
 	}
 }
 

@@ -46,6 +46,7 @@ type Group struct {
 func NewGroup(o Options) *Group {
 	g := &Group{Memory: Memory{configured: int64(o.MemoryBytes)}, options: o, disk: schedule.DiskReads{Tasks: o.Tasks}}
 	g.Memory.refresh()
+	g.Memory.Unverified.Limit = func() int { return g.Memory.Share(unverifiedShare, maxUnverified) }
 	return g
 }
 

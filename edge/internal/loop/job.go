@@ -3,6 +3,8 @@ package loop
 import (
 	"fmt"
 	"runtime/debug"
+
+	"github.com/pushd/pushd/edge/internal/admission"
 )
 
 // Owner is whatever waits for the result of a [Job].
@@ -18,6 +20,9 @@ type Job struct {
 	Conn  ID   // closed if Done panics; optional
 	Disk  bool // Work reads from disk, so it queues behind the node's other disk reads
 
+	// Client learns when the peer of Conn closes, so that Work can be skipped. Optional.
+	Client *admission.Client
+
 	// Work runs outside the loop and must not use the loop's state. A panic is logged and
 	// becomes its error.
 	Work func() error
@@ -31,6 +36,9 @@ type Job struct {
 // Go starts a job.
 func (l *Loop) Go(j Job) {
 	r := &running{Job: j, loop: l}
+	if j.Client != nil {
+		l.clients[j.Conn] = j.Client
+	}
 	if j.Disk {
 		l.disk.waiting = append(l.disk.waiting, r)
 		l.disk.submit()
@@ -86,6 +94,9 @@ func (r *running) work() {
 // Run delivers the result on the loop.
 func (r *running) Run() {
 	defer r.loop.recovered(r.Conn)
+	if r.Client != nil {
+		delete(r.loop.clients, r.Conn)
+	}
 	if r.Disk {
 		r.loop.disk.submitted--
 		r.loop.disk.submit()

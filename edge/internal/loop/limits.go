@@ -26,6 +26,9 @@ const (
 	waiterBytes    = 1 << 20         // assumed for each waiter that is resumed
 	maxPooledInput = 2 * ReadBuffer  // larger input buffers are not kept for small input
 
+	unverifiedShare = 8        // Memory.Unverified is an eighth of the budget
+	maxUnverified   = 32 << 20 // and at most so many bytes
+
 	connBytes     = 384      // an idle connection with its transport
 	tlsConnBytes  = 8 << 10  // the same with TLS
 	pipeConnBytes = 12 << 10 // the same with a goroutine

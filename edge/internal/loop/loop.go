@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/edge/schedule"
 )
@@ -32,6 +33,7 @@ type Loop struct {
 	timers schedule.Timers
 
 	disk      diskJobs
+	clients   map[ID]*admission.Client // of running jobs
 	reclaimer reclaimer
 	slabs     []*slab
 	freeSlots []int32
@@ -56,6 +58,7 @@ func New(g *Group, p netpoll.Poller) *Loop {
 	l := &Loop{
 		Budget: newBudget(&g.Memory), group: g, poll: p, inbox: schedule.Inbox{Wake: p.Wake}, timers: schedule.Timers{Began: now, Now: now},
 		buf: make([]byte, ReadBuffer), done: make(chan struct{}), reclaimer: reclaimer{messages: map[*Conn]unfinished{}},
+		clients: map[ID]*admission.Client{},
 	}
 	l.worker = g.options.Worker(l)
 	return l

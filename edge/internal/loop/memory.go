@@ -5,6 +5,7 @@ import (
 	"runtime/metrics"
 	"sync/atomic"
 
+	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -24,6 +25,9 @@ const (
 // Memory is the budget for everything that a node holds on behalf of clients. Its methods
 // are safe for concurrent use.
 type Memory struct {
+	// Unverified limits the part of the budget that is unfinished input of unknown senders.
+	Unverified admission.Pool
+
 	configured int64 // bytes; 0: half of the Go runtime's memory limit
 	limit      atomic.Int64
 	used       atomic.Int64
@@ -63,6 +67,14 @@ func (m *Memory) Pressure() Pressure {
 func (m *Memory) Usage() (used, limit int64) {
 	m.refresh()
 	return m.used.Load(), m.limit.Load()
+}
+
+// Share returns one of so many parts of the limit, but no more than ceiling.
+func (m *Memory) Share(parts, ceiling int) int {
+	if limit := m.limit.Load(); limit > 0 {
+		return int(min(limit/int64(parts), int64(ceiling)))
+	}
+	return ceiling
 }
 
 // Reached returns how often a client was rejected, delayed or closed.

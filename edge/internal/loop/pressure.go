@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/edge/schedule"
 	"github.com/pushd/pushd/protocol"
@@ -35,6 +36,7 @@ type unfinished struct {
 	bytes       int
 	began, grew time.Duration
 	timeout     time.Duration
+	hold        *admission.Hold // nil: the sender is known
 }
 
 // Memory returns the node's budget.
@@ -54,7 +56,7 @@ func (c *Conn) Retain(bytes int) {
 func (c *Conn) Receiving(bytes int, timeout time.Duration) {
 	r := &c.loop.reclaimer
 	if bytes == 0 || c.Closed() {
-		delete(r.messages, c)
+		r.forget(c)
 		return
 	}
 	m, ok := r.messages[c]
@@ -101,13 +103,22 @@ func (r *reclaimer) check(c *Conn, m unfinished) {
 		m.began, m.grew = m.began+schedule.TickLength, now
 		r.messages[c] = m
 		return
-	case now-m.grew > m.timeout, now-m.began > 2*m.timeout:
+	case now-m.grew > m.timeout, now-m.began > 2*m.timeout, m.hold != nil && now-m.began > m.timeout:
 	case now-m.grew >= shedAfter && m.bytes > Allowance && c.Memory().Pressure() >= Shedding:
 		reason = c.Memory().Reject("this stalled message")
 	default:
 		return
 	}
+	r.abort(c, reason)
+}
+
+func (r *reclaimer) forget(c *Conn) {
+	r.messages[c].hold.Release()
 	delete(r.messages, c)
+}
+
+func (r *reclaimer) abort(c *Conn, reason *protocol.Error) {
+	r.forget(c)
 	if h, ok := c.handler.(Aborter); ok {
 		c.keepRest(nil)
 		h.AbortInput(reason)

@@ -47,6 +47,9 @@ func (s *Session) Conn() *loop.Conn { return s.conn }
 // Principal returns the client's identity, nil if authentication is off.
 func (s *Session) Principal() *auth.Principal { return s.principal }
 
+// Unverified reports whether the client has connected without a credential, where others have one.
+func (s *Session) Unverified() bool { return s.principal == anonymous || s.principal.IsGuest() }
+
 func (s *Session) transport() Transport { return s.conn.Handler().(Transport) }
 
 // pager returns nil unless the transport is a pager.

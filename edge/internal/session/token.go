@@ -6,6 +6,8 @@ import (
 
 	"github.com/pushd/pushd/edge/access"
 	"github.com/pushd/pushd/edge/auth"
+	"github.com/pushd/pushd/edge/internal/admission"
+	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -59,10 +61,12 @@ func (s *Session) Refresh(token string, done func(wire.TokenTime, error)) {
 		return
 	}
 	var p *auth.Principal
-	s.run(func() (err error) {
-		p, err = h.Identifier.Identify(h.Running, from, new(http.Request), access.Credential{Token: token})
+	client := new(admission.Client)
+	identify := func() (err error) {
+		p, err = h.Identifier.Identify(client.Context(h.Running), from, new(http.Request), access.Credential{Token: token})
 		return err
-	}, func(err error) {
+	}
+	s.conn.Loop().Go(loop.Job{Owner: s, Conn: s.conn.ID(), Client: client, Work: identify, Done: func(err error) {
 		if err == nil {
 			err = s.principal.CanBecome(p)
 		}
@@ -73,7 +77,7 @@ func (s *Session) Refresh(token string, done func(wire.TokenTime, error)) {
 		if s.renew(p); s.Active() {
 			done(p.TimeLeft(time.Now()), nil)
 		}
-	})
+	}})
 }
 
 func (s *Session) renew(p *auth.Principal) {

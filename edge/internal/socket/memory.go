@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/edge/websocket"
@@ -39,7 +40,11 @@ func (s link) limitInput(n, available int) int {
 		s.AbortInput(c.Memory().Reject("this message"))
 		return available
 	}
-	c.Receiving(unfinished, s.session.Hub().Limits.StallTimeout)
+	if timeout := s.session.Hub().Limits.StallTimeout; s.session.Unverified() {
+		c.ReceivingUnverified(unfinished, min(timeout, admission.InputTimeout))
+	} else {
+		c.Receiving(unfinished, timeout)
+	}
 	return n
 }
 
@@ -49,7 +54,11 @@ func (s link) AbortInput(reason *protocol.Error) {
 		s.Close(wire.CloseOverloaded, reason.Detail)
 	} else {
 		s.session.Hub().Metrics.Reached.Add(limits.Stall)
-		s.Close(wire.CloseTooSlow, "the message was not completed in time (--stall-timeout)")
+		text := "the message was not completed in time"
+		if !s.session.Unverified() {
+			text += " (--stall-timeout)"
+		}
+		s.Close(wire.CloseTooSlow, text)
 	}
 	s.dropInput()
 	s.conn().Linger() // the start of the next frame is unknown
