@@ -71,7 +71,7 @@ export function consumerFindings(consumers) {
   /** @type {Finding[]} */
   const findings = behind.map((c) => ({
     level: "warn", title: `Consumer is behind: ${c.name}`, href: "#/consumers/" + encodeURIComponent(c.name), detail: `Reason: ${c.state_reason}.`,
-    impact: `${count(c.lag.events, "event")} waiting, ${count(c.leased, "event")} leased. A topic that fills with unfinished events refuses publishes.`,
+    impact: `${count(Math.max(c.lag.events - c.leased, 0), "event")} waiting, ${count(c.leased, "event")} leased. A topic that fills with unfinished events refuses publishes, or drops the oldest.`,
     remedy: "Open the consumer to see each event's worker and error. Restart, fix or add workers, or delete the consumer if it is unused.",
   }));
   if (rest.length) findings.push({ level: "warn", title: `${count(rest.length, "more consumer is", "more consumers are")} behind`, href: "#/consumers" });

@@ -67,7 +67,12 @@ func runConsume(c *cli.Context, cl *client.Client, p *printer) error {
 	defer stop()
 	handle := printLeased(p)
 	if c.Args().Len() > 1 {
-		handle = func(ctx context.Context, d client.LeasedEvent) error { return runFor(ctx, aborted, c, d) }
+		handle = func(ctx context.Context, d client.LeasedEvent) error {
+			defer context.AfterFunc(c.Context, func() {
+				warnf(c, "waiting for the command of %s %d; signal again to end it", d.Topic, d.Offset)
+			})()
+			return runFor(ctx, aborted, c, d)
+		}
 	}
 	var started atomic.Int64
 	var unusable atomic.Pointer[error]

@@ -40,16 +40,16 @@ func (l loss) String() string {
 	if l.Estimated {
 		text = "about " + text
 	}
+	switch {
+	case l.Topics == 1:
+		text += " of " + l.first
+	case l.Topics > 1:
+		text += fmt.Sprintf(" of %d topics", l.Topics)
+	}
 	if l.AtMost {
-		text = "up to " + text
+		return "up to " + text + ", but none that a consumer has yet to finish"
 	}
-	switch l.Topics {
-	case 0:
-		return text
-	case 1:
-		return text + " of " + l.first
-	}
-	return fmt.Sprintf("%s of %d topics", text, l.Topics)
+	return text
 }
 
 func counted(n uint64, noun string) string {

@@ -70,16 +70,18 @@ func setPolicy(c *cli.Context, cl *client.Client, p *printer, pattern string) er
 	return printPolicies(p, policy, []protocol.Policy{policy})
 }
 
-// aboveDefaults returns a policy with only those limits of p that a reset would lower. It keeps WhenFull, whose reset would drop events too.
+// aboveDefaults returns a policy with only those limits of p that a reset would lower. It keeps WhenFull, whose reset would drop events too,
+// and the bound of a policy that rejects.
 func aboveDefaults(p protocol.Policy) protocol.Policy {
 	kept, limits := protocol.Policy{Pattern: p.Pattern, WhenFull: p.WhenFull}, retention.LimitsOf(p)
 	if limits.Age > retention.DefaultAge {
 		kept.MaxAge = p.MaxAge
 	}
-	if limits.Events > retention.DefaultEvents {
+	rejects := p.WhenFull == protocol.WhenFullReject
+	if limits.Events > retention.DefaultEvents || rejects {
 		kept.MaxEvents = p.MaxEvents
 	}
-	if limits.Bytes > retention.DefaultBytes {
+	if limits.Bytes > retention.DefaultBytes || rejects {
 		kept.MaxBytes = p.MaxBytes
 	}
 	return kept
