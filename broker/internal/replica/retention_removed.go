@@ -35,9 +35,11 @@ func (p *Replica) removeSegments(list []*segment.Segment) {
 	names := slices.Clone(p.removed)
 	p.mu.Unlock()
 	err := writeRemoved(p.dir, names)
-	var took time.Duration
+	var took, rested time.Duration
 	for _, s := range list {
-		time.Sleep(min(removeRest*took, maxRemoveRest)) // as in removeReplaced
+		rest := min(removeRest*took, maxRemoveRest-rested) // limited in all, because a split may wait for p.files
+		time.Sleep(rest)
+		rested += rest
 		began := time.Now()
 		s.Close()
 		if err == nil {

@@ -24,56 +24,78 @@ func (p *Replica) view(step func()) {
 		}
 		p.budget.read(func() { loader.Load(miss) })
 	}
-	p.mu.RLock() // the page cache is too small for the step
-	defer p.mu.RUnlock()
-	step()
+	p.viewWith(waitForDisk, step)
 }
 
 // tryView runs a step under the read lock once. It returns nil if the step has completed.
-func (p *Replica) tryView(step func()) *paging.Miss {
+func (p *Replica) tryView(step func()) *paging.Miss { return p.viewWith(paging.Attempt, step) }
+
+// runner calls a step: [paging.Attempt] or [waitForDisk].
+type runner func(step func()) *paging.Miss
+
+// waitForDisk is the last resort of a step that keeps missing pages, because the page cache may be too small for it.
+func waitForDisk(step func()) *paging.Miss {
+	step()
+	return nil
+}
+
+func (p *Replica) viewWith(run runner, step func()) *paging.Miss {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return paging.Attempt(step)
+	return run(step)
 }
 
 // viewInParts runs a step of background work under the read lock, within the budget, for as long as it reports more.
 func (p *Replica) viewInParts(step func() (more bool)) {
-	p.inParts(paced, func() (more bool, miss *paging.Miss) {
-		miss = p.tryView(func() { more = step() })
-		return more, miss
+	p.inParts(paced, func(run runner) (o outcome) {
+		o.miss = p.viewWith(run, func() { o.more = step() })
+		return o
 	})
 }
 
+// outcome is how an attempt has ended.
+type outcome struct {
+	more    bool
+	miss    *paging.Miss
+	removed bool // it has removed events, so even a miss leaves less to do
+}
+
 // inParts repeats an attempt until it has neither a miss nor more to do. The first is not paced, because most work
-// needs no second.
-func (p *Replica) inParts(pace pace, attempt func() (more bool, miss *paging.Miss)) {
-	loader := paging.Loader{Wide: true}
-	for more, miss := attempt(); more || miss != nil; {
+// needs no second. After maxMisses without progress, one attempt waits for the disk.
+func (p *Replica) inParts(pace pace, attempt func(runner) outcome) {
+	loader, misses := paging.Loader{Wide: true}, 0
+	for o := attempt(paging.Attempt); o.more || o.miss != nil; {
 		switch {
-		case miss != nil && pace == urgent:
-			loader.Load(miss)
-		case miss != nil:
-			p.budget.read(func() { loader.Load(miss) })
+		case o.miss != nil && pace == urgent:
+			loader.Load(o.miss)
+		case o.miss != nil:
+			p.budget.read(func() { loader.Load(o.miss) })
 		}
-		if pace == urgent || miss != nil {
-			more, miss = attempt()
-		} else {
-			p.budget.step(func() { more, miss = attempt() })
+		if misses++; o.miss == nil || o.removed {
+			misses = 0
+		}
+		switch {
+		case misses >= maxMisses:
+			o = attempt(waitForDisk)
+		case pace == urgent || o.miss != nil:
+			o = attempt(paging.Attempt)
+		default:
+			p.budget.step(func() { o = attempt(paging.Attempt) })
 		}
 	}
 }
 
 // viewAtOnce is view outside the budget, for a step that publishes wait for.
 func (p *Replica) viewAtOnce(step func()) {
-	p.inParts(urgent, func() (bool, *paging.Miss) { return false, p.tryView(step) })
+	p.inParts(urgent, func(run runner) outcome { return outcome{miss: p.viewWith(run, step)} })
 }
 
 // update runs a step under the write lock for as long as it reports more, or is interrupted.
 func (p *Replica) update(pace pace, step func() (more bool)) {
-	p.inParts(pace, func() (bool, *paging.Miss) {
+	p.inParts(pace, func(run runner) outcome {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return p.attempt(step)
+		return p.attemptWith(run, step)
 	})
 }
 
@@ -92,15 +114,20 @@ type shareUsed struct{}
 // attempt runs a step that changes the state, once. A missing page or [Replica.spend] interrupts it, and then more is
 // true. The state must be valid at those points. p.mu is held for writing.
 func (p *Replica) attempt(step func() (more bool)) (more bool, miss *paging.Miss) {
-	p.share, more = trimChunk+1, true
+	o := p.attemptWith(paging.Attempt, step)
+	return o.more, o.miss
+}
+
+func (p *Replica) attemptWith(run runner, step func() (more bool)) (o outcome) {
+	p.share, o.more = trimChunk+1, true
 	defer func() {
-		p.share = 0
+		o.removed, p.share = p.share <= trimChunk, 0
 		if r := recover(); r != nil && r != (shareUsed{}) {
 			panic(r)
 		}
 	}()
-	miss = paging.Attempt(func() { more = step() })
-	return more, miss
+	o.miss = run(func() { o.more = step() })
+	return o
 }
 
 // spend precedes the removal of a record. Inside an attempt, it ends one that has had its share.
