@@ -87,6 +87,7 @@ func (r *request) verify(w http.ResponseWriter) (err error) {
 	if err := r.authorize(); err != nil {
 		return err
 	}
+	api.SenderVerified(r.Request)
 	if r.ContentLength > maxBodyBytes {
 		return api.TooLarge(maxBodyBytes)
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"syscall"
@@ -59,6 +60,8 @@ func runAgent(c *cli.Context) error {
 	}
 	cfg.Log, cfg.Settings = newLog(c.App.ErrWriter, level), cfg.described()
 	cfg.logWarnings(cfg.Log)
+	applyMemoryLimit(os.DirFS("/"))
+	warnOfLowMemory(cfg.Log, cfg.Role, debug.SetMemoryLimit(-1))
 	ctx, cancel := context.WithCancel(c.Context)
 	var small sync.WaitGroup
 	small.Go(func() { keepSmall(ctx) })

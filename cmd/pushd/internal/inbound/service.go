@@ -159,8 +159,10 @@ func (s *Service) readClaim(w http.ResponseWriter, r *http.Request) (*Source, cl
 }
 
 func (s *Service) receive(w http.ResponseWriter, r *http.Request, p *api.Publishing) (none protocol.Published, err error) {
-	if _, _, err := s.readClaim(w, r); err != nil {
+	if source, _, err := s.readClaim(w, r); err != nil {
 		return none, err
+	} else if source.Scheme == "token" { // the other schemes sign the body
+		api.SenderVerified(r)
 	}
 	body, err := p.ReadPayload(w, r)
 	if err != nil {
