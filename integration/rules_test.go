@@ -59,7 +59,7 @@ var mayImport = map[string][]string{
 	"broker/leaders":                {"protocol", "protocol/wire", "broker/catalog"},
 	"broker/matching":               {"protocol", "protocol/wire"},
 	"broker/segment":                {"protocol", "protocol/wire", "broker/internal/paging"},
-	"broker/webhook":                {"protocol", "protocol/wire", "broker", "broker/catalog", "broker/consumer", "broker/matching", "broker/internal/signing", "broker/internal/egress", "broker/internal/progress", "broker/internal/pulls"},
+	"broker/webhook":                {"protocol", "protocol/retention", "protocol/wire", "broker", "broker/catalog", "broker/consumer", "broker/matching", "broker/internal/signing", "broker/internal/egress", "broker/internal/progress", "broker/internal/pulls"},
 	"edge":                          {"protocol", "protocol/wire", "broker", "broker/catalog", "edge/access", "edge/api", "edge/auth", "edge/compress", "edge/encoding", "edge/http1", "edge/http2", "edge/internal/fanout", "edge/internal/httpconn", "edge/internal/loop", "edge/internal/metrics", "edge/internal/native", "edge/internal/poll", "edge/internal/post", "edge/internal/session", "edge/internal/socket", "edge/internal/sse", "edge/limits", "edge/netpoll", "edge/proxyproto", "edge/query", "edge/schedule", "edge/stats", "edge/websocket", "edge/internal/multi", "edge/internal/admission"},
 	"edge/internal/admission":       nil,
 	"edge/internal/loop":            {"edge/limits", "edge/netpoll", "edge/schedule", "protocol", "edge/internal/admission"},
