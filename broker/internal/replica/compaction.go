@@ -16,6 +16,7 @@ import (
 // tidySegments seals full segments and compacts those that retain little. It releases p.files after each, so that
 // retention and an incoming snapshot need not wait for all of them.
 func (p *Replica) tidySegments() error {
+	p.update(paced, p.advanceReleases)
 	for {
 		p.files.Lock()
 		more, err := p.seal()
