@@ -129,6 +129,7 @@ func newChaos(t *testing.T) *chaos {
 func (c *chaos) startWitness() {
 	c.witness = witness.Start(witness.Options{
 		Nodes: len(c.nodes), Seed: c.seed, Pause: 50 * time.Millisecond, Patience: readyWithin, Wrong: c.wrong, Counts: &c.witnessed,
+		Long: longChaos(), Bursts: longChaos(),
 		Node: func(i int) (string, bool) { return c.nodes[i].url(""), !c.down[i].Load() },
 	})
 	c.t.Cleanup(c.witness.Stop)

@@ -9,6 +9,7 @@
 //	Liveness       a node either serves or has exited with a message
 //	Endpoint       a webhook delivers at least once and in order, and repeats little
 //	Leases         a consumer leases each event to one worker at a time, until it is finished
+//	Backlog        a topic refuses jobs exactly while it is full, and stores none that it refused
 //	CompareAndSet  publishes with an expected offset are linearizable
 //	Timeline       what happened, in words
 //	Waits          how long publishers waited, by fault

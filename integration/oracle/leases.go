@@ -51,6 +51,7 @@ type Lease struct {
 type Leases struct {
 	Ordered     bool
 	Lossy       bool // retention removes events, which ends their leases
+	Replayed    bool // replays bring events back and end leases, so the only rule is that every event is finished
 	MaxAttempts int
 	Slack       time.Duration // by which the clocks of nodes may differ
 
@@ -103,6 +104,9 @@ func (l *Leases) DeadLetter(topic string, offset uint64) {
 func (l *Leases) Gap(topic string, from, to uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.Replayed {
+		return nil // a replay holds nothing back; [Leases.Unfinished] finds a gap that covered more
+	}
 	if !l.Lossy {
 		return fmt.Errorf("a pull reported offsets %d to %d of %s as removed, but retention keeps them", from, to, topic)
 	}
@@ -130,6 +134,9 @@ func (l *Leases) Unfinished(topic string, last uint64) error {
 func (l *Leases) Check() (wrong []error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.Replayed {
+		return nil
+	}
 	for _, topic := range slices.Sorted(maps.Keys(l.topics)) {
 		if err := l.checkTopic(topic); err != nil {
 			wrong = append(wrong, err)

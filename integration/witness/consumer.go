@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -32,30 +33,44 @@ type consumer struct {
 	leases  oracle.Leases
 	cursor  string // in its dead letters
 
+	batch     int              // the most events that a worker pulls at once; 0 means 6
+	publish   func(*rand.Rand) // publishes its jobs once it exists; nil: other clients do
+	backlog   *oracle.Backlog  // nil unless its topic rejects publishes
+	recovered bool             // the jobs of failingTopic succeed; set after the workers have stopped
+
 	lostPull atomic.Pointer[time.Time] // the end of the last pull without a response, which may have carried gaps
 }
 
-// startConsumers starts a parallel and an ordered consumer of jobs. One seed in three adds a consumer that retention
-// overtakes. One consumer in four is created during the faults.
+// startConsumers starts a parallel and an ordered consumer of jobs with default retention. One seed in three adds a
+// consumer that retention overtakes. In another, the consumer of a full topic replaces one of the first two. One consumer
+// in four is created during the faults.
 func (w *Witness) startConsumers() {
-	chance := w.chance(18)
-	w.insist(chance, http.MethodPut, "/v1/policies/"+jobsPattern, `{"max_events":1000000}`)
 	w.consumers = []*consumer{
 		{name: "parallel", pattern: jobsPattern, topics: jobTopics},
 		{name: "ordered", pattern: jobsPattern, topics: jobTopics, leases: oracle.Leases{Ordered: true}},
 	}
-	if w.options.Seed%3 == 0 {
-		w.consumers = append(w.consumers, &consumer{name: "lossy", pattern: lossyPattern, topics: lossyTopics, leases: oracle.Leases{Ordered: w.options.Seed%4 < 2, Lossy: true}})
+	seed, pauses := w.options.Seed, 1.0
+	switch ordering := seed / 6 % 2; {
+	case w.options.Long:
+		w.consumers = append(w.consumers, newBounded(seed/2%2 == 1, seed/4%2 == 1))
+	case seed%3 == 1:
+		w.consumers[ordering], pauses = newBounded(ordering == 1, seed%2 == 0), 2
+	}
+	if seed%3 == 0 {
+		w.consumers = append(w.consumers, &consumer{name: "lossy", pattern: lossyPattern, topics: lossyTopics, leases: oracle.Leases{Ordered: seed%4 < 2, Lossy: true}})
+	}
+	if w.options.Bursts {
+		w.consumers = append(w.consumers, newBurst())
 	}
 	for i, c := range w.consumers {
 		c.witness, c.cursor, c.leases.MaxAttempts, c.leases.Slack = w, "earliest", maxAttempts, clockSlack
 		w.clients.Go(func() { c.run(w.chance(20 + i)) })
 	}
-	w.clients.Go(func() { w.publishJobs(w.chance(19)) })
+	w.clients.Go(func() { w.publishJobs(w.chance(19), pauses) })
 }
 
-func (w *Witness) publishJobs(chance *rand.Rand) {
-	for w.pause(chance, 1) {
+func (w *Witness) publishJobs(chance *rand.Rand, pauses float64) {
+	for w.pause(chance, pauses) {
 		w.publishTo(chance, jobTopics[chance.IntN(len(jobTopics))], jobTopics[chance.IntN(len(jobTopics))])
 	}
 }
@@ -73,20 +88,28 @@ func (c *consumer) run(chance *rand.Rand) {
 		own := fork(chance)
 		w.clients.Go(func() { c.work(own) })
 	}
-	if c.leases.Ordered {
+	if c.leases.Ordered || c.leases.Replayed || w.options.Long {
 		own := fork(chance)
-		w.clients.Go(func() { c.replayNothing(own) })
+		w.clients.Go(func() { c.replay(own) })
+	}
+	if c.publish != nil {
+		own := fork(chance)
+		w.clients.Go(func() { c.publish(own) })
 	}
 	for w.pause(chance, 20) {
 		c.readDeadLetters(chance)
 	}
 }
 
-// replayNothing rewinds the consumer to its newest event again and again. That covers no event, so every rule of the
+// replay rewinds the consumer again and again, usually to its newest event. That covers no event, so every rule of the
 // oracle must hold throughout, whether or not a replay succeeds.
-func (c *consumer) replayNothing(chance *rand.Rand) {
-	for c.witness.pause(chance, 8) {
-		c.call(chance, http.MethodPost, "/replay", protocol.WebhookReplay{After: "latest"}, &protocol.Consumer{})
+func (c *consumer) replay(chance *rand.Rand) {
+	after, pauses := "latest", 8.0
+	if c.leases.Replayed {
+		after, pauses = "earliest", 24
+	}
+	for c.witness.pause(chance, pauses) {
+		c.call(chance, http.MethodPost, "/replay", protocol.WebhookReplay{After: after}, &protocol.Consumer{})
 	}
 }
 
@@ -127,29 +150,43 @@ func (c *consumer) readDeadLetters(chance *rand.Rand) {
 			offset, err := strconv.ParseUint(e.Headers["pushd-dead-offset"], 10, 64)
 			c.report(err)
 			c.leases.DeadLetter(e.Headers["pushd-dead-topic"], offset)
+			if c.backlog != nil {
+				c.report(c.backlog.Delivered(string(e.Data), offset))
+			}
 			c.witness.options.Counts.deadLetters.Add(1)
 		}
 		c.cursor = page.Cursor
 	}
 }
 
-// drain acknowledges everything that is left on a healthy cluster, and then asks the oracle.
+// drain acknowledges everything that is left on a healthy cluster, and then asks the oracles.
 func (c *consumer) drain(chance *rand.Rand) {
 	c.create(chance)
-	err := c.unfinished(chance)
-	for err != nil && c.witness.pause(chance, 0.2) {
-		for held := c.pull(chance, protocol.MaxPullEvents, 0); len(held) > 0; held = c.pull(chance, protocol.MaxPullEvents, 0) {
-			c.settle(chance, oracle.Ack, held)
-		}
-		if now := c.unfinished(chance); now == nil || c.witness.running.Err() == nil {
-			err = now
-		}
+	if slices.Contains(c.topics, failingTopic) {
+		c.drainBesideFailing(chance)
 	}
-	c.report(err)
+	c.report(c.finish(chance, func() error { return c.unfinished(chance) }))
 	c.readDeadLetters(chance)
 	for _, err := range c.leases.Check() {
 		c.report(err)
 	}
+	if c.backlog != nil {
+		c.report(c.backlog.Check())
+	}
+}
+
+// finish acknowledges events until unfinished returns nil, or time is up.
+func (c *consumer) finish(chance *rand.Rand, unfinished func() error) error {
+	err := unfinished()
+	for err != nil && c.witness.pause(chance, 0.2) {
+		for held := c.pull(chance, protocol.MaxPullEvents, 0); len(held) > 0; held = c.pull(chance, protocol.MaxPullEvents, 0) {
+			c.settle(chance, oracle.Ack, c.postponeFailing(chance, held))
+		}
+		if now := unfinished(); now == nil || c.witness.running.Err() == nil {
+			err = now
+		}
+	}
+	return err
 }
 
 // unfinished returns nil once the oracle and the consumer's own state agree that nothing is left.
@@ -157,16 +194,28 @@ func (c *consumer) unfinished(chance *rand.Rand) error {
 	var state protocol.Consumer
 	_, ok := c.call(chance, http.MethodGet, "", nil, &state)
 	c.readDeadLetters(chance)
-	for _, topic := range c.topics {
-		if at := c.lostPull.Load(); at != nil && c.leases.Lossy {
-			c.report(c.leases.Gap(topic, 1, c.witness.acks.SentBy(topic, *at)))
-		}
-		if err := c.leases.Unfinished(topic, c.witness.acks.AckedBefore(topic, time.Now())); err != nil {
-			return fmt.Errorf("%w\nits state is %+v", err, state)
-		}
+	if err := c.unfinishedOf(c.topics...); err != nil {
+		return fmt.Errorf("%w\nits state is %+v", err, state)
 	}
 	if !ok || state.Leased > 0 || state.Lag.Events > 0 {
 		return fmt.Errorf("every event is finished, but its state is %+v", state)
+	}
+	return nil
+}
+
+// unfinishedOf returns an error for the first accepted job of some topics that the workers have not finished.
+func (c *consumer) unfinishedOf(topics ...string) error {
+	for _, topic := range topics {
+		if at := c.lostPull.Load(); at != nil && c.leases.Lossy {
+			c.report(c.leases.Gap(topic, 1, c.witness.acks.SentBy(topic, *at)))
+		}
+		last := c.witness.acks.AckedBefore(topic, time.Now())
+		if c.backlog != nil {
+			last = c.backlog.Last()
+		}
+		if err := c.leases.Unfinished(topic, last); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -8,6 +8,7 @@
 //	a listener      has only the sub permission
 //	subscribers     start anywhere, add selectors, and resume from any event's cursor
 //	workers         of parallel and ordered consumers: they ack, nack, extend, stall and die
+//	producers       of jobs: they fill a topic that rejects, and exceed the default retention of another
 //
 // The suite adds backups, and visits to nodes that have just been started.
 //

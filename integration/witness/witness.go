@@ -44,17 +44,19 @@ type Options struct {
 	Patience time.Duration // see [oracle.Liveness]
 	Wrong    func(error)   // reports what an oracle has found
 	Counts   *Counts
+	Long     bool // runs the consumer of a full topic with every seed, and replays every consumer
+	Bursts   bool // adds a consumer with more than 10,000 unfinished jobs, which costs seconds of CPU
 	// Snapshot may snapshot the nodes. They then have a topic that is deleted next, and that a restart brings
 	// back until the log is replayed.
 	Snapshot func()
 }
 
 // Counts say how much was checked.
-type Counts struct{ pages, gaps, unknownGaps, deletions, backups, leases, deadLetters atomic.Int64 }
+type Counts struct{ pages, gaps, unknownGaps, deletions, backups, leases, deadLetters, refusals atomic.Int64 }
 
 func (c *Counts) String() string {
-	return fmt.Sprintf("%d pages, %d gaps (%d of unknown extent), %d deletions, %d backups, %d leases and %d dead letters were checked",
-		c.pages.Load(), c.gaps.Load(), c.unknownGaps.Load(), c.deletions.Load(), c.backups.Load(), c.leases.Load(), c.deadLetters.Load())
+	return fmt.Sprintf("%d pages, %d gaps (%d of unknown extent), %d deletions, %d backups, %d leases, %d dead letters and %d refused jobs were checked",
+		c.pages.Load(), c.gaps.Load(), c.unknownGaps.Load(), c.deletions.Load(), c.backups.Load(), c.leases.Load(), c.deadLetters.Load(), c.refusals.Load())
 }
 
 // Witness is the running clients.

@@ -1,6 +1,7 @@
 package witness
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -13,7 +14,10 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-const nackDelay = 700 * time.Millisecond
+const (
+	nackDelay    = 700 * time.Millisecond
+	longestLease = 3 * time.Second
+)
 
 // held is a lease in the hands of a worker.
 type held struct {
@@ -26,7 +30,7 @@ func (c *consumer) work(chance *rand.Rand) {
 	for c.witness.pause(chance, 1) {
 		if chance.IntN(25) == 0 && !c.leases.Lossy {
 			c.abandonPull(chance)
-		} else if batch := c.pull(chance, 1+chance.IntN(6), time.Second); len(batch) > 0 {
+		} else if batch := c.pull(chance, 1+chance.IntN(cmp.Or(c.batch, 6)), time.Second); len(batch) > 0 {
 			own := fork(chance)
 			c.witness.clients.Go(func() { c.handle(own, batch) })
 		}
@@ -35,6 +39,9 @@ func (c *consumer) work(chance *rand.Rand) {
 
 // handle does one of the things that workers do.
 func (c *consumer) handle(chance *rand.Rand, batch []held) {
+	if batch = c.postponeFailing(chance, batch); len(batch) == 0 {
+		return
+	}
 	w, lease := c.witness, batch[0].Duration
 	switch roll := chance.IntN(20); roll {
 	case 0: // the worker dies
@@ -63,7 +70,7 @@ func (c *consumer) handle(chance *rand.Rand, batch []held) {
 }
 
 func (c *consumer) pull(chance *rand.Rand, limit int, wait time.Duration) (batch []held) {
-	lease := time.Duration(1+chance.IntN(3)) * time.Second
+	lease := time.Duration(1+chance.IntN(int(longestLease/time.Second))) * time.Second
 	var pulled wire.Pulled
 	call, ok := c.call(chance, http.MethodPost, "/pull", protocol.PullRequest{Limit: limit, Wait: wait.String(), Lease: lease.String()}, &pulled)
 	if !ok {
@@ -74,7 +81,10 @@ func (c *consumer) pull(chance *rand.Rand, limit int, wait time.Duration) (batch
 		c.noteGap(gap, call.Ended)
 	}
 	for _, e := range pulled.Events {
-		if e.ID != fmt.Sprint(e.Offset) || len(pulled.Events) > limit {
+		if c.backlog != nil {
+			c.report(c.backlog.Delivered(e.ID, e.Offset))
+		}
+		if c.backlog == nil && e.ID != fmt.Sprint(e.Offset) || len(pulled.Events) > limit {
 			c.report(fmt.Errorf("%s returned event %s at offset %d of %s, among %d for a limit of %d", call.Node, e.ID, e.Offset, e.Topic, len(pulled.Events), limit))
 		}
 		h := held{&oracle.Lease{Call: call, Topic: e.Topic, Offset: e.Offset, Attempt: e.Attempt, Duration: lease}, e.Receipt}
@@ -145,7 +155,10 @@ func settleRequest(verb oracle.Verb, batch []held) (action string, r protocol.Se
 		r.Lease = batch[0].Duration.String()
 		return "/extend", r, 0
 	case oracle.Nack:
-		r.Delay, delay = nackDelay.String(), nackDelay
+		if delay = nackDelay; batch[0].Topic == failingTopic {
+			delay = failingDelay
+		}
+		r.Delay = delay.String()
 	}
 	r.Dead, r.Release = verb == oracle.Bury, verb == oracle.Release
 	return "/nack", r, delay

@@ -74,7 +74,7 @@ func (w *Witness) operate(chance *rand.Rand) {
 func (w *Witness) Undo() {
 	w.running, w.stop = context.WithTimeout(context.Background(), w.options.Patience)
 	defer w.Stop()
-	paths := []string{"/v1/policies/" + keptPattern, "/v1/policies/" + lossyPattern, "/v1/policies/" + jobsPattern}
+	paths := []string{"/v1/policies/" + keptPattern, "/v1/policies/" + lossyPattern, "/v1/policies/" + boundedTopic}
 	for n := range w.acks.SentBy(revocations, time.Now()) {
 		paths = append(paths, fmt.Sprintf("/v1/revocations?sub="+revokedUser, n+1), fmt.Sprintf("/v1/policies/"+policyNumber, n+1))
 	}

@@ -32,6 +32,7 @@ type figures struct {
 // PUSHD_SEEDS sets how many, PUSHD_SEED the first one. One in five is busy, and one
 // in ten has more partitions and lasts longer. One in four runs on an aged cluster.
 // One in six splits its partitions, or every one with PUSHD_SPLITS=1, and then ends one fault after its last split.
+// Beyond the seeds of make ci, one in seven has bursts of jobs above the default retention; with PUSHD_BURSTS=1 all do.
 func TestClustersSurviveWhatHappensToThem(t *testing.T) {
 	seeds, first := 20, number("PUSHD_SEED", 1)
 	if testing.Short() {

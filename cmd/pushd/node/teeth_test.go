@@ -92,6 +92,14 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"a replay stores a copy of a consumer's state", "broker/consumer_serve.go",
 		"rewind != nil && q.Epoch > 1", "rewind != nil && false", "consumer ordered: ",
 	},
+	{
+		"bursts: the default limits remove unfinished events", "broker/internal/replica/retention_finished.go",
+		"min(d.before-1, d.position)", "d.position", "consumer burst: ",
+	},
+	{
+		"a full topic accepts events", "broker/internal/replica/backlog.go",
+		"if room == nil || e.End ||", "if true || e.End ||", "of the full topic",
+	},
 }
 
 const (
@@ -145,6 +153,9 @@ func TestSimulationsFindPlantedBugs(t *testing.T) {
 				cmd.Dir, cmd.Env = where, append(os.Environ(), fmt.Sprint("PUSHD_SEED=", seed), fmt.Sprint("PUSHD_SEEDS=", teethStep), "TMPDIR="+dir)
 				if strings.HasPrefix(bug.name, "split: ") {
 					cmd.Env = append(cmd.Env, "PUSHD_SPLITS=1")
+				}
+				if strings.HasPrefix(bug.name, "bursts: ") {
+					cmd.Env = append(cmd.Env, "PUSHD_BURSTS=1")
 				}
 				out, err := cmd.CombinedOutput()
 				if err != nil && strings.Contains(string(out), "--- FAIL: "+test) && strings.Contains(string(out), bug.finds) {
