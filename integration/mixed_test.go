@@ -3,17 +3,31 @@
 package integration
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
+	"path/filepath"
 	"testing"
+
+	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/protocol/retention"
 )
 
+// lastWithoutHolds is the last release whose default limits remove a consumer's unfinished events.
+const lastWithoutHolds = "6d734e00"
+
 // TestAnAgedClusterIsUpgradedAndRestarted ages three nodes of each release and of this build, upgrades them one at a
-// time and restarts them 50 times, with traffic on all five transports throughout.
+// time and restarts them 50 times, with traffic on all five transports throughout. A consumer from before the
+// upgrade keeps a backlog beyond the default limit through the restarts.
 func TestAnAgedClusterIsUpgradedAndRestarted(t *testing.T) {
 	for _, release := range append([]string{"current"}, releases...) {
 		t.Run(release, func(t *testing.T) {
 			nodes, history := startRelease(t, release, ""), newAged()
 			history.age(t, release, nodes)
+			old := nodes[0].program
+			if hasConsumers(release) {
+				nodes[0].put("/v1/consumers/backlog", `{"topics":["aged.jobs"]}`)
+			}
 			traffic := startTraffic(t, nodes)
 			for _, p := range nodes {
 				p.stop()
@@ -23,10 +37,45 @@ func TestAnAgedClusterIsUpgradedAndRestarted(t *testing.T) {
 				traffic.advance()
 				history.wantKept(nodes...)
 			}
+			if hasConsumers(release) {
+				waitHolds(t, nodes)
+				history.publish(nodes[0], "aged.jobs", retention.DefaultEvents+2000, 0)
+			}
 			restartAged(nodes, history, traffic, 50)
 			traffic.wantDelivered()
 			history.wantWhole(nodes, newReceiver(t, nil))
+			if hasConsumers(release) {
+				history.wantBacklogFinished(nodes, nodes, "aged.jobs")
+			}
+			if release == lastWithoutHolds {
+				wantNoRollback(nodes, old)
+			}
 		})
+	}
+}
+
+// waitHolds waits until every node has recorded that holds begin.
+func waitHolds(t *testing.T, nodes []*process) {
+	t.Helper()
+	for _, p := range nodes {
+		p.wait("the identity format of holds", func() error {
+			var identity datadir.Identity
+			if err := json.Unmarshal([]byte(fileText(t, filepath.Join(p.dir, "node.json"))), &identity); err != nil || identity.Format < datadir.FormatHolds {
+				return fmt.Errorf("got format %d and %v", identity.Format, err)
+			}
+			return nil
+		})
+	}
+}
+
+// wantNoRollback kills the nodes. An older program must refuse each directory.
+func wantNoRollback(nodes []*process, program string) {
+	for _, p := range nodes {
+		p.t.Helper()
+		p.kill()
+		p.program = program
+		p.start()
+		p.wantExit("use the pushd that wrote it")
 	}
 }
 
