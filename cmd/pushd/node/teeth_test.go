@@ -55,7 +55,7 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 	},
 	{
 		"retention follows a catalog that may be stale", "broker/internal/replica/retention_policies.go",
-		"return l.list\n", "return r.p.catalog()\n", " events of aged.",
+		"return l.rules()\n", "return rules{r.p.catalog(), l.holders}\n", " events of aged.",
 	},
 	{
 		"split: a parent accepts its child's topics", "broker/internal/replica/apply.go", "if !p.Shard().Owns(q.Event.Topic) {", "if false {", "WRONG",
@@ -81,8 +81,8 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"if current || ctx.Value(allowStale{}) != nil {", "if true {", "a backup through",
 	},
 	{
-		"a new leader forgets the leases of a consumer", "broker/webhook/lease.go",
-		"\t\tn.hold(it, next)\n", "\t\tn.hold(it, 1)\n", "two live leases",
+		"a new leader forgets the leases of a consumer", "broker/internal/progress/state.go",
+		"r.hold(it, next)\n", "r.hold(it, 1)\n", "two live leases",
 	},
 	{
 		"an acknowledgement is confirmed before it is replicated", "broker/webhook/lease_settle.go",
