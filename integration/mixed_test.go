@@ -9,12 +9,14 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/protocol/retention"
 )
 
 // lastWithoutHolds is the last release whose default limits remove a consumer's unfinished events.
 const lastWithoutHolds = "6d734e00"
+
+// holdsIdentityFormat is the format of node.json that such releases refuse.
+const holdsIdentityFormat = 4
 
 // TestAnAgedClusterIsUpgradedAndRestarted ages three nodes of each release and of this build, upgrades them one at a
 // time and restarts them 50 times, with traffic on all five transports throughout. A consumer from before the
@@ -59,8 +61,8 @@ func waitHolds(t *testing.T, nodes []*process) {
 	t.Helper()
 	for _, p := range nodes {
 		p.wait("the identity format of holds", func() error {
-			var identity datadir.Identity
-			if err := json.Unmarshal([]byte(fileText(t, filepath.Join(p.dir, "node.json"))), &identity); err != nil || identity.Format < datadir.FormatHolds {
+			var identity struct{ Format int }
+			if err := json.Unmarshal([]byte(fileText(t, filepath.Join(p.dir, "node.json"))), &identity); err != nil || identity.Format < holdsIdentityFormat {
 				return fmt.Errorf("got format %d and %v", identity.Format, err)
 			}
 			return nil
