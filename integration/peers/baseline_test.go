@@ -48,6 +48,47 @@ func BenchmarkBaseline(b *testing.B) {
 	cpu.printRounds()
 }
 
+// BenchmarkBaselineConsumers compares the same two builds on three nodes each: publishing without consumers, and the
+// consumer rows of the benchmarks page. It only prints its table.
+func BenchmarkBaselineConsumers(b *testing.B) {
+	baseline := requireBaseline(b)
+	queues, costs := []*workQueue{pushdQueue(b), buildQueue(b, "baseline", baseline)}, newTable("consumers", "Cost")
+	load := storedLoad{topics: 1000, events: 30_000, batch: 100}
+	alternate := func(measure func(q *workQueue, round int)) {
+		for round := range rounds(b) {
+			for i := range queues {
+				measure(queues[(i+round)%len(queues)], round)
+			}
+		}
+	}
+	alternate(func(q *workQueue, _ int) {
+		before, began := q.clock(b), time.Now()
+		q.fill(b, load)
+		costs.add("µs per publish, without consumers", q.name, microseconds(time.Since(began), load.events))
+		costs.add("µs of CPU per publish", q.name, microseconds(q.clock(b)-before, load.events))
+	})
+	alternate(func(q *workQueue, _ int) {
+		perSecond, cpu := q.drain(b, load)
+		costs.add("µs per acknowledged event", q.name, 1e6/perSecond)
+		costs.add("µs of CPU per acknowledged event", q.name, cpu)
+	})
+	alternate(func(q *workQueue, round int) {
+		name, topic := fmt.Sprint("latency", round), (load.topics+round)*partitions
+		must(b, q.create(name, benchTopic(topic), false))
+		fromStart, _ := q.deliver(b, topic, q.openAll(b, name, len(q.addrs)))
+		costs.add("ms until a waiting worker has the event, p50", q.name, fromStart.percentile(50))
+		costs.add("the same, p99", q.name, fromStart.percentile(99))
+		must(b, q.remove(name))
+	})
+	for _, q := range queues {
+		q.measureIdle(b, costs)
+		for _, p := range q.processes {
+			p.end()
+		}
+	}
+	costs.printRounds()
+}
+
 // interleave measures one workload on all servers in short alternating turns. A shared machine's speed varies from one
 // second to the next by more than two builds differ.
 func (t *table) interleave(b *testing.B, name string, servers []*server, prepare func(*server) *crowd, run func(*crowd, time.Duration)) {

@@ -39,7 +39,12 @@ func startWorkQueues(b *testing.B) []*workQueue {
 
 func pushdQueue(b *testing.B) *workQueue {
 	b.Helper()
-	q := &workQueue{system: &startPushd(b, "pushd", pushdBinary, nil).system}
+	return buildQueue(b, "pushd", pushdBinary)
+}
+
+func buildQueue(b *testing.B, name, binary string) *workQueue {
+	b.Helper()
+	q := &workQueue{system: &startPushd(b, name, binary, nil).system}
 	connect := func(node int) (*client.Client, error) {
 		c, err := client.New(client.Options{Servers: []string{"http://" + q.addrs[node%len(q.addrs)]}})
 		if err == nil {

@@ -111,7 +111,7 @@ func TestASingleProcessorRestsAsLongAsItWorked(t *testing.T) {
 		q.open()
 		time.Sleep(3*time.Millisecond - 1)
 		q.want()
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		q.want("next")
 	})
 }
