@@ -43,6 +43,7 @@ func (u *consoleUser) usesPolicies() {
 	u.fills("Max events", "0")
 	u.fills("Max size", "2GiB")
 	u.fills("Presence", "log")
+	u.fills("When full", "drop")
 	u.presses("Save", "would lower the limit in force")
 	u.fills("Max events", "")
 	u.presses("Save", wide+" 90d unlimited 2 GiB log drop")

@@ -144,6 +144,7 @@ func (u *consoleUser) usesTopics() {
 	u.fills("Max events", "70")
 	u.fills("Max size", "100000")
 	u.fills("Presence", "on")
+	u.fills("When full", "drop")
 	u.presses("Save", "Saved "+hello, "Retention 24h, 70 events, 98 KiB")
 	u.finds("/v1/policies/"+hello, `"max_age":"24h","max_events":70,"max_bytes":100000`)
 	u.presses("Members", "0 members in "+hello)
