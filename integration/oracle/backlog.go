@@ -98,7 +98,7 @@ func (b *Backlog) hadRoom(j Job, from, to uint64) bool {
 	confirmed := func(s Settlement) bool { return s.Verb == Ack && s.Outcome == Stored && s.Ended.Before(j.Began) }
 	for last := max(from, b.Bound); last <= to; last++ {
 		d := b.Leases.of(b.Topic, last+1-b.Bound)
-		if !slices.ContainsFunc(d.leases, func(a *Lease) bool { return slices.ContainsFunc(a.settlements, confirmed) }) {
+		if !slices.ContainsFunc(d.leases, func(a *Lease) bool { return !a.Copy && slices.ContainsFunc(a.settlements, confirmed) }) {
 			return false
 		}
 	}

@@ -42,6 +42,7 @@ type Lease struct {
 	Offset   uint64
 	Attempt  int
 	Duration time.Duration
+	Copy     bool // from a parallel replay, so its acknowledgement does not finish the event for the consumer itself
 
 	settlements []Settlement
 }

@@ -3,6 +3,7 @@ package witness
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -87,12 +88,19 @@ func (c *consumer) pull(chance *rand.Rand, limit int, wait time.Duration) (batch
 		if c.backlog == nil && e.ID != fmt.Sprint(e.Offset) || len(pulled.Events) > limit {
 			c.report(fmt.Errorf("%s returned event %s at offset %d of %s, among %d for a limit of %d", call.Node, e.ID, e.Offset, e.Topic, len(pulled.Events), limit))
 		}
-		h := held{&oracle.Lease{Call: call, Topic: e.Topic, Offset: e.Offset, Attempt: e.Attempt, Duration: lease}, e.Receipt}
+		h := held{&oracle.Lease{Call: call, Topic: e.Topic, Offset: e.Offset, Attempt: e.Attempt, Duration: lease, Copy: isCopy(e.Receipt)}, e.Receipt}
 		c.leases.Granted(h.Lease)
 		batch = append(batch, h)
 	}
 	c.witness.options.Counts.leases.Add(int64(len(batch)))
 	return batch
+}
+
+// isCopy reports whether a receipt is from another reader than the consumer's own. Nothing else tells a worker, so this
+// relies on its first field, the reader's name, which is empty for that one.
+func isCopy(receipt string) bool {
+	b, err := base64.RawURLEncoding.DecodeString(receipt)
+	return err == nil && len(b) > 0 && b[0] != 0
 }
 
 // noteGap records a gap. One without offsets, for a topic or the consumer's pattern, can cover any event that a later

@@ -3,6 +3,7 @@ package edgetest
 import (
 	"context"
 	"strconv"
+	"sync"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
@@ -17,7 +18,8 @@ type Log struct {
 	OnDisk  bool         // readers report that nothing is cached
 	OnPull  func() error // runs before each pull; optional
 
-	events map[string][]string // by topic
+	events   map[string][]string // by topic
+	counting sync.Mutex          // guards Pulls while reads from disk run in parallel
 }
 
 // Source returns the function that opens the log's readers, as the interface type R.
@@ -89,7 +91,10 @@ func (r *Reader) Arm(wake func()) bool {
 }
 
 func (r *Reader) Pull(limit int) (b broker.Batch, err error) {
-	if r.log.Pulls++; r.log.OnPull != nil {
+	r.log.counting.Lock()
+	r.log.Pulls++
+	r.log.counting.Unlock()
+	if r.log.OnPull != nil {
 		if err := r.log.OnPull(); err != nil {
 			return b, err
 		}
