@@ -35,7 +35,8 @@ search:
 // whoever asked may not listen on it yet.
 func freeAddr(t testing.TB) string {
 	t.Helper()
-	const lowest, ports = 10_000, 10_000 // the scripts of cmd/pushd/cli, which run meanwhile, use 20,000 to 29,999
+	// Browsers and fetch refuse port 10080.
+	const lowest, ports = 10_100, 9_900 // the scripts of cmd/pushd/cli, which run meanwhile, use 20,000 to 29,999
 	for range 1000 {
 		addr := fmt.Sprint("127.0.0.1:", lowest+rand.IntN(ports-nodePortSpan))
 		if takeAddr(addr) {
