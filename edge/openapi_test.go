@@ -35,6 +35,9 @@ func TestTheDescriptionHasAllRoutes(t *testing.T) {
 	}
 	delete(described, "POST /v1/sources/{name}") // a node adds these; the journeys compare them with the document
 	delete(described, "GET /v1/sources/{name}")
+	maps.DeleteFunc(described, func(request string, _ bool) bool {
+		return request == "GET /v1/webpush" || strings.Contains(request, " /v1/topics/{topic}/devices")
+	})
 	var o Options
 	withAllRoutes(&o)
 	for _, r := range newServer(o, nil).routes {

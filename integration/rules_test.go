@@ -89,17 +89,18 @@ var mayImport = map[string][]string{
 	"edge/websocket":                {"protocol", "protocol/wire"},
 	"edge/compress":                 {"edge/api", "edge/http1"},
 	"edge/console":                  nil,
-	"cmd/pushd/node":                {"cmd/pushd/internal/clock", "cmd/pushd/internal/control", "cmd/pushd/internal/peercall", "cmd/pushd/internal/inbound", "protocol", "protocol/wire", "raftstore", "cluster", "cluster/peer", "cluster/presence", "cluster/placement", "broker", "broker/catalog", "broker/webhook", "edge", "edge/api", "edge/auth", "edge/proxyproto", "edge/stats", "cmd/pushd/datadir", "cmd/pushd/docs", "cmd/pushd/presencelog", "cmd/pushd/telemetry", "edge/pusher", "broker/segment"},
+	"cmd/pushd/node":                {"cmd/pushd/internal/clock", "cmd/pushd/internal/control", "cmd/pushd/internal/peercall", "cmd/pushd/internal/inbound", "cmd/pushd/internal/webpush", "protocol", "protocol/wire", "raftstore", "cluster", "cluster/peer", "cluster/presence", "cluster/placement", "broker", "broker/catalog", "broker/webhook", "edge", "edge/api", "edge/auth", "edge/proxyproto", "edge/stats", "cmd/pushd/datadir", "cmd/pushd/docs", "cmd/pushd/presencelog", "cmd/pushd/telemetry", "edge/pusher", "broker/segment"},
 	"cmd/pushd/presencelog":         {"protocol", "protocol/wire", "cluster/presence", "broker", "broker/catalog"},
-	"cmd/pushd/telemetry":           {"cmd/pushd/internal/inbound", "raftstore", "cluster/presence", "broker", "broker/webhook", "edge", "edge/pusher"},
+	"cmd/pushd/telemetry":           {"cmd/pushd/internal/inbound", "cmd/pushd/internal/webpush", "raftstore", "cluster/presence", "broker", "broker/webhook", "edge", "edge/pusher"},
 	"cmd/pushd/datadir":             nil,
 	"cmd/pushd/recovery":            {"protocol/wire", "raftstore", "cluster/placement", "broker", "broker/catalog", "cmd/pushd/datadir"},
 	"cmd/pushd/docs":                nil,
 	"cmd/pushd":                     {"cmd/pushd/cli"},
 	"cmd/pushctl":                   {"cmd/pushd/cli"},
-	"cmd/pushd/cli":                 {"cmd/pushd/internal/health", "cmd/pushd/internal/inbound", "protocol", "protocol/retention", "protocol/wire", "protocol/client", "cluster/peer", "edge/auth", "cmd/pushd/datadir", "cmd/pushd/docs", "cmd/pushd/node", "cmd/pushd/recovery", "cmd/pushd/internal/outbox", "edge/pusher"},
-	"integration":                   {"protocol", "protocol/retention", "protocol/wire", "protocol/client", "cmd/pushd/node", "integration/memnet", "integration/netns", "integration/nemesis", "integration/oracle", "integration/internal/postgres"},
+	"cmd/pushd/cli":                 {"cmd/pushd/internal/health", "cmd/pushd/internal/inbound", "cmd/pushd/internal/webpush", "protocol", "protocol/retention", "protocol/wire", "protocol/client", "cluster/peer", "edge/auth", "cmd/pushd/datadir", "cmd/pushd/docs", "cmd/pushd/node", "cmd/pushd/recovery", "cmd/pushd/internal/outbox", "edge/pusher"},
+	"integration":                   {"protocol", "protocol/retention", "protocol/wire", "protocol/client", "cmd/pushd/node", "integration/memnet", "integration/netns", "integration/nemesis", "integration/oracle", "integration/internal/postgres", "integration/internal/pushservice"},
 	"cmd/pushd/internal/inbound":    {"protocol", "protocol/wire", "broker", "edge/api"},
+	"cmd/pushd/internal/webpush":    {"protocol", "protocol/retention", "protocol/wire", "broker", "broker/catalog", "broker/webhook", "edge/api", "edge/auth"},
 	"cmd/pushd/internal/control":    {"protocol", "protocol/wire", "raftstore", "cluster", "cluster/peer", "cluster/placement", "broker", "broker/catalog", "cmd/pushd/datadir", "cmd/pushd/internal/clock", "cmd/pushd/internal/health", "cmd/pushd/internal/peercall"},
 	"cmd/pushd/internal/peercall":   {"protocol", "cluster", "cluster/peer", "broker"},
 	"cmd/pushd/internal/clock":      nil,
@@ -114,6 +115,8 @@ var mayImport = map[string][]string{
 	"integration/netns":             {"integration/tool"},
 	"integration/oracle":            nil,
 	"integration/tool":              nil,
+
+	"integration/internal/pushservice": nil,
 }
 
 // forAll are the packages that any other may use. They import nothing of ours.

@@ -54,6 +54,7 @@ type NodeStatus struct {
 	StoredBytes int64    `json:"stored_bytes,omitempty"` // of its replicas' event segments
 	ClusterKeys []string `json:"cluster_keys,omitempty"` // fingerprints of the keys that it accepts; it uses the first one
 	Warnings    []string `json:"warnings,omitempty"`     // about settings that are unsafe or have no effect
+	WebPushKey  string   `json:"webpush_key,omitempty"`  // fingerprint of its VAPID key; "" if it has none
 }
 
 // PartitionStatus is one partition of a [ClusterStatus].

@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"net/http"
+	"time"
 
 	"github.com/pushd/pushd/broker/internal/egress"
 )
@@ -23,6 +24,14 @@ func TransportOf(d *Dispatcher) http.RoundTripper {
 		return d.adminTransport
 	}
 	return d.transport
+}
+
+// CheckURL returns a [protocol.BadRequest] error unless a webhook without an owner may have a URL. Its text begins with "url: ".
+func CheckURL(d *Dispatcher, text string) error { return d.checkURL(text, "") }
+
+// RetryAfter returns the delay that a response asks for, at most 24 hours, or 0 if it asks for none.
+func RetryAfter(h http.Header, now time.Time) time.Duration {
+	return parseRetryAfter(h.Get("Retry-After"), now)
 }
 
 // guardOf returns the guard for the webhooks of an owner. The allow list applies only to those without one.

@@ -14,7 +14,7 @@ import (
 )
 
 // rights are a set of permissions.
-type rights uint8
+type rights uint16
 
 const (
 	Subscribe rights = 1 << iota // read new events
@@ -25,12 +25,13 @@ const (
 	End                          // end a topic
 	Own                          // manage one's own webhooks; for $webhooks
 	Pull                         // pull and settle the events of a consumer; for $consumers.NAME
+	Push                         // register, list and remove a topic's Web Push devices
 )
 
 // rightNames are the names of rights in the claim cap.
 var rightNames = map[string]rights{
-	"sub": Subscribe, "pub": Publish, "hist": History, "pres": Presence, "admin": Admin, "end": End, "own": Own, "pull": Pull,
-	"*": Subscribe | Publish | History | Presence | Admin | End | Own | Pull,
+	"sub": Subscribe, "pub": Publish, "hist": History, "pres": Presence, "admin": Admin, "end": End, "own": Own, "pull": Pull, "push": Push,
+	"*": Subscribe | Publish | History | Presence | Admin | End | Own | Pull | Push,
 }
 
 // grant gives rights to all topics of a pattern.
@@ -80,7 +81,7 @@ func parseGrant(pattern string, names []string) (g grant, err error) {
 	for _, name := range names {
 		r := rightNames[name]
 		if r == 0 {
-			return g, fmt.Errorf("%s is not a permission; the permissions are sub, pub, hist, pres, end, own, pull and admin, and * for all", protocol.Quote(name))
+			return g, fmt.Errorf("%s is not a permission; the permissions are sub, pub, hist, pres, end, own, pull, push and admin, and * for all", protocol.Quote(name))
 		}
 		g.rights |= r
 	}
@@ -131,7 +132,7 @@ func (g *grant) everySystem(topic string) bool {
 
 // Require returns an error if the principal lacks a right to a topic.
 func (p *Principal) Require(want rights, topic string) error {
-	if want&(Publish|Admin|End|Own|Pull) != 0 && p != nil && p.byTicket {
+	if want&(Publish|Admin|End|Own|Pull|Push) != 0 && p != nil && p.byTicket {
 		return protocol.Forbidden.Errorf("a ticket is read-only; send the token itself, on a WebSocket as a subprotocol or in a refresh")
 	}
 	if p.may(want, topic) {

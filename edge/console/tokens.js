@@ -2,7 +2,7 @@
 import { Client } from "../pushd.js";
 import { SERVER, badge, button, client, facts, failure, field, h, put, table, useToken, when } from "./page.js";
 
-const RIGHTS = { sub: "subscribe", hist: "read history", pub: "publish", pres: "read presence", end: "end topics", own: "manage own webhooks", pull: "pull events", admin: "manage", "*": "all" };
+const RIGHTS = { sub: "subscribe", hist: "read history", pub: "publish", pres: "read presence", end: "end topics", own: "manage own webhooks", pull: "pull events", push: "manage devices", admin: "manage", "*": "all" };
 const AREAS = { $cluster: "the cluster, connections and statistics", $topics: "topics", $webhooks: "webhooks", $consumers: "consumers", $policies: "policies", $revocations: "revocations", $metrics: "metrics", $keys: "keys" };
 const NO_SUCH_OFFSET = Number.MAX_SAFE_INTEGER; // no topic has so many events, so nothing is stored
 

@@ -76,6 +76,8 @@ func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
 		s.revocations = append(s.revocations, *p.Revocation)
 	case p.Webhook != nil && all:
 		s.webhooks = append(s.webhooks, p.Webhook)
+	case p.Consumer != nil && all && p.Consumer.Name == protocol.WebPushRetryConsumer:
+		s.consumers = slices.Insert(s.consumers, 0, p.Consumer) // once webpush exists, nodes would create it without its backlog
 	case p.Consumer != nil && all:
 		s.consumers = append(s.consumers, p.Consumer)
 	case p.Event != nil && (all || slices.ContainsFunc(s.options.Topics, func(t protocol.Selector) bool { return t.Match(p.Event.Topic) })):

@@ -59,6 +59,7 @@ var dashboardRows = []struct {
 		{"Leases", "short", []line{{`pushd_consumer_leases{SEL}`, "{{instance}}"}}},
 		{"Consumers near retention", "short", []line{{`max(pushd_consumer_near_retention{SEL})`, "consumers"}}},
 		{"Inbound webhooks", "ops", []line{{`sum by (source, result) (rate(pushd_source_requests_total{SEL}[1m]))`, "{{source}} {{result}}"}}},
+		{"Web Push", "ops", []line{{`sum by (service, result) (rate(pushd_webpush_attempts_total{SEL}[1m])) > 0`, "{{service}} {{result}}"}}},
 	}},
 	{"Machines", []panel{
 		{"CPU", "percentunit", []line{{`rate(process_cpu_seconds_total{SEL}[1m])`, "{{instance}}"}}},

@@ -35,7 +35,8 @@ func devCommand() *cli.Command {
 		Name: "dev", Usage: "run a temporary cluster in one process, with the console",
 		Description: "Also accepts the settings of pushctl agent as flags, such as --allow-origin or --auth-hs256-key-file,\n" +
 			"except --data-dir, --join and --bootstrap. It ignores their PUSHD_* variables.\n" +
-			"A node name or an address applies to the first node. Webhooks may call local endpoints.",
+			"A node name or an address applies to the first node. Webhooks may call local endpoints.\n" +
+			"Web Push gets a temporary key unless --webpush-key-file is given.",
 		Flags: flags, Action: runDev,
 	}
 }
@@ -91,7 +92,13 @@ func readDevConfig(c *cli.Context) (*config, error) {
 	if len(ignored) > 0 {
 		cfg.warn("dev ignores %s; it takes settings only as flags", strings.Join(ignored, ", "))
 	}
-	cfg.warnings = append(cfg.warnings, cfg.Warnings()...)
+	cfg.warnings = append(cfg.warnings, devWarnings(cfg.Config)...)
 	cfg.Settings = cfg.described()
 	return cfg, cfg.loadLists()
+}
+
+// devWarnings leaves out the warning about a missing Web Push key, since a development cluster creates one.
+func devWarnings(c node.Config) []string {
+	c.WebPushSubject, c.WebPushAllowHosts = "", nil
+	return c.Warnings()
 }

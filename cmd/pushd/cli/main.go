@@ -99,7 +99,7 @@ func newApp(in io.Reader, out, talk io.Writer) *cli.App {
 		Commands: slices.Concat(
 			group("Get started", devCommand(), docsCommand(), completionCommand(), versionCommand(), manualCommand()),
 			group("Publish and subscribe", publishCommand(), subscribeCommand(), historyCommand(), endCommand(),
-				topicsCommand(), presenceCommand(), policiesCommand(), webhooksCommand(), sourcesCommand(), consumersCommand(), consumeCommand(), relayCommand()),
+				topicsCommand(), presenceCommand(), policiesCommand(), webhooksCommand(), sourcesCommand(), consumersCommand(), consumeCommand(), devicesCommand(), relayCommand()),
 			group("Run a cluster", agentCommand(), configCommand(), generateCommand(), clusterCommand(), membersCommand("nodes"), partitionsCommand(), snapshotCommand()),
 			group("Secure a cluster", tokenCommand(), keygenCommand(), keyringCommand(), tlsCommand()),
 			group("Troubleshoot", rejectionsCommand(), connectionsCommand(), checkCommand(), debugCommand(), benchCommand()),

@@ -52,6 +52,7 @@ const (
 	groupAuth      = "Authentication"
 	groupLimits    = "Limits"
 	groupWebhooks  = "Webhooks"
+	groupWebPush   = "Web Push"
 	groupTelemetry = "Logs and traces"
 )
 
@@ -124,7 +125,7 @@ func clientSettings() []setting {
 	}
 }
 
-// serviceSettings cover limits, webhooks and telemetry.
+// serviceSettings cover limits, webhooks, Web Push and telemetry.
 func serviceSettings() []setting {
 	return []setting{
 		{"max-connections", groupLimits, "at most `N` concurrent client connections", "the open file limit minus 1000", false, func(c *config) any { return &c.Limits.Connections }},
@@ -148,6 +149,10 @@ func serviceSettings() []setting {
 		{"webhook-ca-file", groupWebhooks, "PEM `FILE` with CA certificates to trust for webhook endpoints, in addition to the system's", "none", false, func(c *config) any { return &c.WebhookCAFile }},
 		{"webhook-proxy", groupWebhooks, "`URL` of an outbound proxy for webhook requests", "none", false, func(c *config) any { return &c.WebhookProxy }},
 		{"webhook-origin", groupWebhooks, "DNS `NAME` sent in the WebHook-Request-Origin header", "pushd", false, func(c *config) any { return &c.WebhookOrigin }},
+
+		{"webpush-key-file", groupWebPush, "`FILE` with the VAPID private key, in base64url or PEM (see pushctl keygen --webpush); the same on all nodes", "none: Web Push is off", false, func(c *config) any { return &c.WebPushKeyFile }},
+		{"webpush-subject", groupWebPush, "mailto: or https: `URL` at which push services can contact you", "none; required with webpush-key-file", false, func(c *config) any { return &c.WebPushSubject }},
+		{"webpush-allow-host", groupWebPush, "`HOST`s of push services besides those of Chrome, Edge, Firefox and Safari. A private one also needs webhook-allow-host", "none", false, func(c *config) any { return &c.WebPushAllowHosts }},
 
 		{"log-level", groupTelemetry, "`LEVEL`: debug, info, warn or error", "info", true, func(c *config) any { return &c.LogLevel }},
 		{"otlp-endpoint", groupTelemetry, "`URL` of an OpenTelemetry collector that receives traces and metrics over HTTP", "OTEL_EXPORTER_OTLP_ENDPOINT, else none", false, func(c *config) any { return &c.OTLPEndpoint }},

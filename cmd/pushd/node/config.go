@@ -97,6 +97,11 @@ type Config struct {
 	WebhookProxy        string // URL of an outbound proxy, which may contain a password; "" means none
 	WebhookOrigin       string // value of WebHook-Request-Origin; "" means "pushd"
 
+	WebPushKeyFile    string   // the VAPID private key, in base64url or PEM; "" turns Web Push off
+	WebPushSubject    string   // mailto: or https: address at which push services can contact the operator
+	WebPushAllowHosts []string // push services besides those of the known browsers
+	webPushOptional   bool     // the key was generated for development, so nobody may want Web Push
+
 	OTLPEndpoint string // URL of an OpenTelemetry collector; "" means what OTEL_EXPORTER_OTLP_ENDPOINT says, else none
 
 	// Protocols are the oldest and the newest protocol version of this node, to
@@ -152,7 +157,7 @@ func (c Config) withDefaults() Config {
 // strangers by accident.
 func (c Config) Check() error {
 	c = c.withDefaults()
-	if err := c.checkWebhooks(); err != nil {
+	if err := c.checkOutbound(); err != nil {
 		return err
 	}
 	for _, a := range []struct{ setting, addr string }{{"client-addr", c.ClientAddr}, {"peer-addr", c.PeerAddr}, {"gossip-addr", c.GossipAddr}} {

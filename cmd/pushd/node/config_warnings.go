@@ -25,6 +25,9 @@ func (c Config) Warnings() (warnings []string) {
 	if addr := input.Trim(c.AdvertiseAddr); bracketed(addr) != "" && net.ParseIP(addr) != nil {
 		warnings = append(warnings, fmt.Sprintf("--advertise-addr %s is read as an IPv6 address without a port; write %s if it ends with the port, or [%[1]s] if not", addr, bracketed(addr)))
 	}
+	if c.WebPushKeyFile == "" && (c.WebPushSubject != "" || len(c.WebPushAllowHosts) > 0) {
+		warnings = append(warnings, "--webpush-subject and --webpush-allow-host have no effect without --webpush-key-file")
+	}
 	for _, origin := range c.AllowOrigin {
 		if _, err := input.Origin(origin); err != nil {
 			warnings = append(warnings, "--allow-origin: "+err.Error())

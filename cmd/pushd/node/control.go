@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -41,8 +42,9 @@ func (h controlHost) PauseDeliveries(ctx context.Context, partition uint16) (res
 func (h controlHost) HasRedelivered() bool { return webhook.HasRedelivered(h.n.webhooks) }
 
 func (h controlHost) Describe() control.Description {
-	warnings := append(h.n.cfg.Warnings(), webhook.ConsumersOf(h.n.webhooks).Warnings()...)
-	return control.Description{Keys: h.n.fingerprints(), Warnings: warnings, Sources: h.n.sources.Fingerprint(h.n.catalog.Current().CursorKey)}
+	push := h.n.push.Status()
+	warnings := slices.Concat(h.n.cfg.Warnings(), webhook.ConsumersOf(h.n.webhooks).Warnings(), push.Warnings)
+	return control.Description{Keys: h.n.fingerprints(), Warnings: warnings, WebPushKey: push.Key, Sources: h.n.sources.Fingerprint(h.n.catalog.Current().CursorKey)}
 }
 
 // timedBroker gives the edge the cluster's time with the broker.

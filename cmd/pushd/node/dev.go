@@ -51,6 +51,9 @@ func RunDev(ctx context.Context, cfg DevConfig) error {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	first := cfg.firstNode()
+	if err := offerWebPush(&first, dir); err != nil {
+		return err
+	}
 	var login devLogin
 	if cfg.Auth {
 		if login, err = newDevLogin(&first, dir); err != nil {

@@ -49,6 +49,7 @@ func (n *Node) Stop(ctx context.Context) {
 		var wg sync.WaitGroup
 		if ctx.Err() == nil {
 			n.log.Info("node drains", "node", n.cfg.NodeName)
+			wg.Go(func() { n.drainWebPush(ctx) })
 			n.control.AnnounceDrain(ctx)
 			n.control.HandAllOver(ctx)
 			wg.Go(func() {

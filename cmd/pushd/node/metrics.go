@@ -13,6 +13,7 @@ func (n *Node) read() *telemetry.Reading {
 		Edge: n.edge.Stats(), Presence: n.presence.Stats(), Webhook: n.webhooks.Stats(), Broker: n.broker.Stats(), Store: n.control.StoreStats(),
 		Revocations: n.catalog.Current().Revocations.Len(),
 		Consumers:   webhook.ConsumersOf(n.webhooks).Figures(),
+		WebPush:     n.push.Status().Attempts,
 		Sources:     n.sources.Requests(),
 		Cluster:     n.clusterStats(), Pusher: n.pusher.Stats(), Certificates: n.certificateTimes(time.Now()),
 	}

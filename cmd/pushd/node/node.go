@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -26,6 +27,7 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/internal/control"
 	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
 	"github.com/pushd/pushd/cmd/pushd/internal/peercall"
+	"github.com/pushd/pushd/cmd/pushd/internal/webpush"
 	"github.com/pushd/pushd/cmd/pushd/presencelog"
 	"github.com/pushd/pushd/cmd/pushd/telemetry"
 	"github.com/pushd/pushd/edge"
@@ -54,6 +56,7 @@ type Node struct {
 	edge        *edge.Server
 	webhooks    *webhook.Dispatcher
 	secrets     *webhooks           // what the dispatcher asks of this node
+	push        *webpush.Service    // nil: Web Push is off
 	telemetry   telemetry.Telemetry // of a simulation, the zero value
 	recent      *recentLog
 
@@ -127,6 +130,9 @@ func (n *Node) open(ctx, run context.Context) (err error) {
 	n.startPresence(run)
 	n.pusher.start(run, n)
 	if err := n.openWebhooks(run); err != nil {
+		return err
+	}
+	if err := n.openWebPush(); err != nil {
 		return err
 	}
 	if err := n.openEdge(run); err != nil {
@@ -217,7 +223,9 @@ func (n *Node) openEdge(run context.Context) error {
 	n.revocations = revocations{n, time.Now(), auth}
 	n.sources.Log, n.sources.Topic = n.log, n.broker.Topic
 	n.sources.SetSources(n.cfg.Sources)
-	routes := func(p *api.Publishing) []api.Route { return append(n.pusher.Routes(p), n.sources.Route(p)) }
+	routes := func(p *api.Publishing) []api.Route {
+		return slices.Concat(n.pusher.Routes(p), []api.Route{n.sources.Route(p)}, webpush.Routes(n.push, p))
+	}
 	n.edge = edge.New(edge.Options{
 		Broker: timedBroker{n.broker, n}, Topics: clientBroker{n.broker, n}, Cluster: n.control, Clients: clientsAPI{n}, Policies: policies{n}, Presence: presenceAPI{n}, Metrics: n.telemetry.Handler, Debug: n.debugHandler(), Webhooks: webhook.Registry{Dispatcher: n.webhooks},
 		Consumers: webhook.ConsumersOf(n.webhooks),
@@ -311,6 +319,9 @@ func (n *Node) close() {
 		if n.socket != nil {
 			_ = n.socket.Close()
 		}
+	}
+	if n.push != nil {
+		n.push.Close()
 	}
 	if n.webhooks != nil {
 		n.webhooks.Close()

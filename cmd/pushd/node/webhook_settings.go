@@ -15,3 +15,12 @@ func (c Config) checkWebhooks() error {
 	}
 	return nil
 }
+
+// checkOutbound validates the settings of webhooks and of Web Push.
+func (c Config) checkOutbound() error {
+	if err := c.checkWebhooks(); err != nil {
+		return err
+	}
+	_, err := c.webPush()
+	return err
+}

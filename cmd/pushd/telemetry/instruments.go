@@ -133,6 +133,15 @@ var instruments = []instrument{
 			}
 		},
 	},
+	{
+		name: "pushd.webpush.attempts", unit: "{attempt}", counter: true,
+		help: "Attempts to send a Web Push message, by push service and result: delivered, gone, refused, failed or deferred.",
+		each: func(r *Reading, observe func(uint64, ...attribute.KeyValue)) {
+			for o, n := range r.WebPush {
+				observe(n, attribute.String("service", o.Service), attribute.String("result", o.Result))
+			}
+		},
+	},
 
 	perApp("pushd.pusher.connections", "{connection}", "Open Pusher connections, by app.", false, func(s pusher.Stats) uint64 { return s.Connections }),
 	perApp("pushd.pusher.subscriptions", "{subscription}", "Subscriptions to Pusher channels, by app.", false, func(s pusher.Stats) uint64 { return s.Subscriptions }),

@@ -17,6 +17,7 @@ import (
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cluster/presence"
 	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
+	"github.com/pushd/pushd/cmd/pushd/internal/webpush"
 	"github.com/pushd/pushd/edge"
 	"github.com/pushd/pushd/edge/pusher"
 	"github.com/pushd/pushd/raftstore"
@@ -93,6 +94,7 @@ type Reading struct {
 	Pusher       map[string]pusher.Stats            // by app
 	Consumers    map[string]webhook.ConsumerFigures // by name
 	Sources      map[inbound.Outcome]uint64
+	WebPush      map[webpush.Outcome]uint64
 	Certificates map[string]uint64 // seconds until they expire, by file
 }
 

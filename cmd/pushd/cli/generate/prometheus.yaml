@@ -170,3 +170,10 @@ groups:
         annotations:
           summary: "Inbound webhooks of {{label "source"}} are rejected: {{label "result"}}"
           description: "'pushctl rejections' shows the cause. Fix it, then redeliver at the provider; some never retry."
+      - alert: PushdWebPushFails
+        expr: sum by (job, service) (rate(pushd_webpush_attempts_total{result=~"refused|failed"}[15m])) > 0.1 * sum by (job, service) (rate(pushd_webpush_attempts_total{result!="deferred"}[15m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Over a tenth of the Web Push requests to {{label "service"}} fail"
+          description: "'pushctl consumers events webpush-retry' and 'pushctl consumers dead-letters webpush-retry' show the errors. After 401 or 403, check the key on every node."

@@ -110,14 +110,29 @@ func adviseSplit(s *protocol.ClusterStatus, current *catalog.Catalog) {
 // adviseSources warns if nodes have different sources of inbound webhooks. A sender's request then succeeds or fails
 // depending on the node that it reaches. Nodes of older releases report no fingerprint.
 func adviseSources(s *protocol.ClusterStatus, reports []report, name func(id string) string) {
+	if groups := disagreement(reports, name, func(r report) string { return r.Sources }); groups != "" {
+		s.Warnings = append(s.Warnings, "the nodes' sources differ ("+groups+"); give all nodes the same sources and secrets, and reload them")
+	}
+}
+
+// adviseWebPushKeys warns if nodes have different VAPID keys. Push services refuse a message that is signed with another
+// key than the browser has subscribed with. A node without a key sends nothing, which does no harm.
+func adviseWebPushKeys(s *protocol.ClusterStatus, reports []report, name func(id string) string) {
+	if groups := disagreement(reports, name, func(r report) string { return r.WebPushKey }); groups != "" {
+		s.Warnings = append(s.Warnings, "the nodes' Web Push keys differ ("+groups+"), so push services refuse some messages; give all nodes the same --webpush-key-file, and restart them")
+	}
+}
+
+// disagreement groups the names of nodes by a fingerprint, and returns "" if all that have one agree.
+func disagreement(reports []report, name func(id string) string, fingerprint func(report) string) string {
 	alike := map[string][]string{}
 	for _, r := range reports {
-		if r.Sources != "" {
-			alike[r.Sources] = append(alike[r.Sources], name(r.Node))
+		if f := fingerprint(r); f != "" {
+			alike[f] = append(alike[f], name(r.Node))
 		}
 	}
 	if len(alike) < 2 {
-		return
+		return ""
 	}
 	var groups []string
 	for _, names := range alike {
@@ -125,5 +140,5 @@ func adviseSources(s *protocol.ClusterStatus, reports []report, name func(id str
 		groups = append(groups, strings.Join(names, ", "))
 	}
 	slices.Sort(groups)
-	s.Warnings = append(s.Warnings, "the nodes' sources differ ("+strings.Join(groups, " | ")+"); give all nodes the same sources and secrets, and reload them")
+	return strings.Join(groups, " | ")
 }

@@ -31,6 +31,8 @@ type report struct {
 	Settings []string `json:"settings,omitempty"` // see Description.Warnings
 	Sources  string   `json:"sources,omitempty"`  // see Description.Sources
 
+	WebPushKey string `json:"webpush_key,omitempty"` // see Description.WebPushKey
+
 	Foreign []foreignReport `json:"foreign,omitempty"`
 
 	LogsPolicies bool `json:"logs_policies,omitempty"` // see broker.Retention.Logged
@@ -63,7 +65,7 @@ type replicaReport struct {
 // report describes this node's open groups.
 func (n *Controller) report() report {
 	own := n.host.Describe()
-	r := report{Node: n.dir.NodeID, Keys: own.Keys, Settings: own.Warnings, Sources: own.Sources, Foreign: reportForeign(n.gossip), NoRoom: n.store.Writable() != nil}
+	r := report{Node: n.dir.NodeID, Keys: own.Keys, Settings: own.Warnings, Sources: own.Sources, WebPushKey: own.WebPushKey, Foreign: reportForeign(n.gossip), NoRoom: n.store.Writable() != nil}
 	r.LogsPolicies = broker.RetentionOf(n.broker).Logged()
 	r.LogAhead = n.logAhead()
 	disk := n.store.Stats()
@@ -106,6 +108,7 @@ func (n *Controller) status(ctx context.Context) protocol.ClusterStatus {
 	s.Problems = <-clocks
 	adviseLogTime(&s, reports)
 	adviseSources(&s, reports, n.nodeName)
+	adviseWebPushKeys(&s, reports, n.nodeName)
 	noteReports(s.Nodes, reports)
 	var foreign []foreignReport
 	for _, r := range reports {
@@ -197,6 +200,7 @@ func noteReports(nodes []protocol.NodeStatus, reports []report) {
 			if r.Node == nodes[i].ID {
 				nodes[i].ClusterKeys, nodes[i].DiskFull = r.Keys, r.NoRoom
 				nodes[i].Warnings, nodes[i].StoredBytes = r.Settings, r.storedBytes()
+				nodes[i].WebPushKey = r.WebPushKey
 			}
 		}
 	}
