@@ -17,14 +17,28 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
+const (
+	webPushPrefix = "$webpush."
+	devicesPrefix = webPushPrefix + "devices." // followed by a topic, the list of its Web Push devices
+)
+
 // snapshotTopics selects everything that can be read, the system's records too. Without consumers it omits their dead
-// letters, which need another permission.
-func snapshotTopics(consumers bool) []string {
+// letters, which need another permission. So do the topics of Web Push.
+func snapshotTopics(consumers, webPush bool) []string {
 	list := []string{"**", "$webhook.**", "$presence.**"}
 	if consumers {
 		list = append(list, "$consumer.**")
 	}
+	if webPush {
+		list = append(list, webPushPrefix+"**")
+	}
 	return list
+}
+
+// hasWebPush reports whether the cluster has devices or retries. Otherwise a backup needs no permission to read them.
+func (a *Admin) hasWebPush(ctx context.Context) (bool, error) {
+	list, err := a.Topics(ctx, webPushPrefix, "", 1)
+	return len(list.Topics) > 0, err
 }
 
 func isSaved(selectors []string, topic string) bool {
@@ -39,45 +53,6 @@ func isSaved(selectors []string, topic string) bool {
 func (a *Admin) SaveSnapshot(ctx context.Context, w io.Writer, progress func(done, total uint64)) (events uint64, err error) {
 	saved, err := a.Backup(ctx, w, BackupOptions{Progress: progress})
 	return saved.Events, err
-}
-
-// unread has the last offset of each topic that has not been read up to there. It
-// tells when a snapshot is complete; clocks could not, as they differ.
-type unread map[string]protocol.TopicInfo
-
-func (l unread) events() (n uint64) {
-	for _, t := range l {
-		n += t.Events
-	}
-	return n
-}
-
-// pass notes that a topic was read up to an offset, or that its events up to there
-// are gone.
-func (l unread) pass(topic string, epoch, offset uint64) {
-	t, ok := l[topic]
-	if ok && (epoch > t.Epoch || epoch == t.Epoch && offset >= t.LastOffset) {
-		delete(l, topic)
-	}
-}
-
-// lastOffsets lists the topics that have events or have ended.
-func (a *Admin) lastOffsets(ctx context.Context) (unread, error) {
-	all := unread{}
-	for after := ""; ; {
-		list, err := a.Topics(ctx, "", after, protocol.MaxPageEvents)
-		if err != nil {
-			return nil, err
-		}
-		for _, t := range list.Topics {
-			if t.Events > 0 || t.Ended {
-				all[t.Topic] = t
-			}
-		}
-		if after = list.Next; after == "" {
-			return all, nil
-		}
-	}
 }
 
 func (a *Admin) snapshotHead(ctx context.Context) (*wire.SnapshotHead, error) {

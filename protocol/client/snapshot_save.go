@@ -7,8 +7,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,7 +26,7 @@ type BackupOptions struct {
 	Webhooks       bool
 	WebhookSecrets bool                     // with Webhooks: their secrets and header values, unencrypted
 	Stale          bool                     // save the server's own state if it cannot reach a quorum; acknowledged events may be missing
-	Progress       func(done, total uint64) // events written, and an estimate of all; may be nil
+	Progress       func(done, total uint64) // events written, and an estimate of all, which grows at first; may be nil
 }
 
 // maxStalledPages limits the consecutive pages of a backup that make no progress.
@@ -59,13 +57,16 @@ type BackupResult struct {
 // written in format 1, which every release reads. Only a snapshot with consumers has format 4, and only one
 // with a policy that rejects publishes format 8.
 func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (BackupResult, error) {
-	b := backup{admin: a, options: o, out: bufio.NewWriter(w)}
+	b := backup{admin: a, options: o, out: bufio.NewWriter(w), topics: newListedTopics(), cursor: "earliest"}
 	markPlain := plainMarker(w)
 	if o.Stale {
 		ctx = context.WithValue(ctx, acceptStale{}, true)
 	}
 	// The topics are listed before the webhooks and consumers, so every listed event is either delivered or in a backlog.
-	for _, step := range []func(context.Context) error{b.saveHead, b.saveRevocations, b.readWebhooks, b.saveEvents} {
+	steps := []func(context.Context) error{
+		b.saveHead, b.saveRevocations, b.saveWhileListing, b.readConsumers, b.readWebhooks, b.saveRemainingEvents, b.saveExpiredEnds,
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return b.BackupResult, err
 		}
@@ -98,29 +99,40 @@ type backup struct {
 	out      *bufio.Writer
 	extended bool // a frame needs format 2
 
-	topics    unread   // at the start; Ended is cleared once the end is saved
+	topics    *listedTopics
 	selectors []string // of the topics to save
+	cursor    string   // after the saved events
 	webhooks  []protocol.WebhookBackup
 	consumers []protocol.ConsumerBackup
-	late      time.Time // of the oldest saved event that was stored after the start
+	late      time.Time // of the oldest saved event that was stored after the topics were listed
 	newest    int64     // time of the newest saved event
 }
 
+// saveHead also checks that the webhooks can be read, so that the backup does not fail late for a missing permission.
 func (b *backup) saveHead(ctx context.Context) error {
 	head, err := b.admin.snapshotHead(ctx)
 	if err != nil {
 		return err
 	}
-	if b.topics, err = b.admin.lastOffsets(ctx); err != nil {
+	webPush, err := b.admin.hasWebPush(ctx)
+	if err != nil {
 		return err
 	}
-	if err := b.readConsumers(ctx); err != nil { // they decide the format
-		return err
+	if b.options.Webhooks {
+		if _, err := b.webhookPage(ctx, "", 1); err != nil {
+			return err
+		}
 	}
-	b.selectors = snapshotTopics(len(b.consumers) > 0)
-	maps.DeleteFunc(b.topics, func(topic string, _ protocol.TopicInfo) bool { return !isSaved(b.selectors, topic) })
+	if b.options.Consumers { // they decide the format
+		first, err := b.consumerPage(ctx, "", 1)
+		if code := protocol.CodeOf(err); err != nil && code != protocol.NoSuchRoute && code != protocol.UpgradePending { // else the cluster cannot have any
+			return err
+		}
+		b.options.Consumers = len(first.Consumers) > 0 || first.Next != ""
+	}
+	b.selectors = snapshotTopics(b.options.Consumers, webPush)
 	preamble := wire.AppendSnapshotPreamble(nil, true)
-	if len(b.consumers) > 0 {
+	if b.options.Consumers {
 		preamble = wire.AppendSnapshotPreambleWithConsumers(nil)
 	}
 	text, err := wire.AppendSnapshotHead(nil, head)
@@ -132,15 +144,21 @@ func (b *backup) saveHead(ctx context.Context) error {
 
 func (b *backup) readConsumers(ctx context.Context) error {
 	for after, more := "", b.options.Consumers; more; more = after != "" {
-		page, err := getJSON[protocol.ConsumerBackupList](ctx, b.admin.client, consumerBackupsPath+"?"+pageQuery(after, 0).Encode())
-		if code := protocol.CodeOf(err); after == "" && (code == protocol.NoSuchRoute || code == protocol.UpgradePending) {
-			return nil // the cluster cannot have any
-		} else if err != nil {
-			return fmt.Errorf("consumers: %w", err)
+		page, err := b.consumerPage(ctx, after, 0)
+		if err != nil {
+			return err
 		}
 		b.consumers, after = append(b.consumers, page.Consumers...), page.Next
 	}
 	return nil
+}
+
+func (b *backup) consumerPage(ctx context.Context, after string, limit int) (protocol.ConsumerBackupList, error) {
+	page, err := getJSON[protocol.ConsumerBackupList](ctx, b.admin.client, consumerBackupsPath+"?"+pageQuery(after, limit).Encode())
+	if err != nil {
+		return page, fmt.Errorf("consumers: %w", err)
+	}
+	return page, nil
 }
 
 func (b *backup) write(frame []byte, err error) error {
@@ -171,57 +189,95 @@ func (b *backup) saveRevocations(ctx context.Context) error {
 
 func (b *backup) readWebhooks(ctx context.Context) error {
 	for after, more := "", b.options.Webhooks; more; more = after != "" {
-		q := pageQuery(after, 0)
-		if b.options.WebhookSecrets {
-			q.Set("secrets", "1")
-		}
-		page, err := getJSON[protocol.WebhookBackupList](ctx, b.admin.client, webhookBackupsPath+"?"+q.Encode())
-		if protocol.CodeOf(err) == protocol.NoSuchRoute {
-			return protocol.UpgradePending.Errorf("%s cannot save webhooks; use an upgraded node", b.admin.client.Server())
-		} else if err != nil {
-			return fmt.Errorf("webhooks: %w", err)
+		page, err := b.webhookPage(ctx, after, 0)
+		if err != nil {
+			return err
 		}
 		b.webhooks, after = append(b.webhooks, page.Webhooks...), page.Next
 	}
 	return nil
 }
 
-func (b *backup) saveEvents(ctx context.Context) error {
-	missing, total := maps.Clone(b.topics), b.topics.events()
-	maps.DeleteFunc(missing, func(_ string, t protocol.TopicInfo) bool { return t.Events == 0 })
-	stalled := 0
-	for after, upToDate := "earliest", false; !upToDate && len(missing) > 0; {
-		page, err := b.admin.client.history(ctx, b.selectors, after, protocol.MaxPageEvents)
+func (b *backup) webhookPage(ctx context.Context, after string, limit int) (protocol.WebhookBackupList, error) {
+	q := pageQuery(after, limit)
+	if b.options.WebhookSecrets {
+		q.Set("secrets", "1")
+	}
+	page, err := getJSON[protocol.WebhookBackupList](ctx, b.admin.client, webhookBackupsPath+"?"+q.Encode())
+	if protocol.CodeOf(err) == protocol.NoSuchRoute {
+		return page, protocol.UpgradePending.Errorf("%s cannot save webhooks; use an upgraded node", b.admin.client.Server())
+	} else if err != nil {
+		return page, fmt.Errorf("webhooks: %w", err)
+	}
+	return page, nil
+}
+
+// saveWhileListing saves a page of events between each two pages of the topic list.
+func (b *backup) saveWhileListing(ctx context.Context) error {
+	for after := ""; ; {
+		list, err := b.admin.Topics(ctx, "", after, protocol.MaxPageEvents)
 		if err != nil {
 			return err
 		}
-		for i := range page.Events {
-			e, err := page.Events[i].Event()
-			if err != nil {
-				return fmt.Errorf("event %d of %s: %w", page.Events[i].Offset, page.Events[i].Topic, err)
-			}
-			e.ContentType = page.Events[i].ContentType
-			missing.pass(e.Topic, e.Epoch, e.Offset)
-			if err := b.saveEvent(&e); err != nil {
-				return err
+		for i := range list.Topics {
+			if t := &list.Topics[i]; isSaved(b.selectors, t.Topic) {
+				b.topics.add(t)
 			}
 		}
-		for _, g := range page.Gaps {
-			missing.pass(g.Topic, g.Epoch, g.To)
+		if after = list.Next; after == "" {
+			b.topics.complete = true
+			return nil
 		}
-		if b.options.Progress != nil {
-			b.options.Progress(b.Events, total)
+		if _, err := b.savePage(ctx); err != nil {
+			return err
 		}
-		if stalled++; page.UpToDate || page.Cursor != after {
+	}
+}
+
+// saveRemainingEvents reads past the last listed event of each topic. Unless the cluster is empty it reads at least one
+// page, for the dead letters of events that failed since their topic was listed.
+func (b *backup) saveRemainingEvents(ctx context.Context) error {
+	if b.topics.events+b.Events == 0 {
+		return nil
+	}
+	for stalled := 0; ; {
+		after := b.cursor
+		upToDate, err := b.savePage(ctx)
+		if err != nil || upToDate || b.topics.unread == 0 {
+			return err
+		}
+		if stalled++; b.cursor != after {
 			stalled = 0
 		} else if b.options.Stale {
-			break
+			return nil
 		} else if err := b.tryAnotherServer(ctx, stalled); err != nil {
 			return err
 		}
-		after, upToDate = page.Cursor, page.UpToDate
 	}
-	return b.saveExpiredEnds()
+}
+
+func (b *backup) savePage(ctx context.Context) (upToDate bool, err error) {
+	page, err := b.admin.client.history(ctx, b.selectors, b.cursor, protocol.MaxPageEvents)
+	if err != nil {
+		return false, err
+	}
+	for i := range page.Events {
+		e, err := page.Events[i].Event()
+		if err != nil {
+			return false, fmt.Errorf("event %d of %s: %w", page.Events[i].Offset, page.Events[i].Topic, err)
+		}
+		e.ContentType = page.Events[i].ContentType
+		if err := b.saveEvent(&e); err != nil {
+			return false, err
+		}
+	}
+	for i := range page.Gaps {
+		b.topics.passGap(&page.Gaps[i])
+	}
+	if b.cursor = page.Cursor; b.options.Progress != nil {
+		b.options.Progress(b.Events, b.topics.events)
+	}
+	return page.UpToDate, nil
 }
 
 // tryAnotherServer follows a page from a server that has nothing more, but is not up to date.
@@ -235,28 +291,32 @@ func (b *backup) tryAnotherServer(ctx context.Context, stalled int) error {
 }
 
 func (b *backup) saveEvent(e *protocol.Event) error {
-	t := b.topics[e.Topic]
-	if e.Epoch > t.Epoch || e.Offset > t.LastOffset {
+	if b.topics.passEvent(e) {
 		b.late = earlier(b.late, time.Unix(0, e.Time).UTC())
-	}
-	if t.Ended && (e.End || e.Epoch > t.Epoch) {
-		t.Ended = false
-		b.topics[e.Topic] = t
 	}
 	b.Events, b.newest, b.extended = b.Events+1, max(b.newest, e.Time), b.extended || wire.IsExtended(e)
 	return b.write(wire.AppendSnapshotEvent(b.out.AvailableBuffer(), e), nil)
 }
 
-// saveExpiredEnds writes an empty end event for each ended topic whose own has expired.
-func (b *backup) saveExpiredEnds() error {
+// saveExpiredEnds writes an empty end event for each ended topic whose own has expired. If there are any, it lists the
+// topics again for their names.
+func (b *backup) saveExpiredEnds(ctx context.Context) error {
 	at := cmp.Or(b.newest, time.Now().UnixNano())
-	for _, name := range slices.Sorted(maps.Keys(b.topics)) {
-		if t := b.topics[name]; t.Ended {
-			end := protocol.Event{Topic: name, Offset: t.LastOffset, Epoch: t.Epoch, ID: newID(), Time: at, Type: protocol.EndType, End: true}
+	for after, more := "", true; more && b.topics.unsavedEnds > 0; more = after != "" {
+		list, err := b.admin.Topics(ctx, "", after, protocol.MaxPageEvents)
+		if err != nil {
+			return err
+		}
+		for _, t := range list.Topics {
+			if !b.topics.lacksEnd(&t) {
+				continue
+			}
+			end := protocol.Event{Topic: t.Topic, Offset: t.LastOffset, Epoch: t.Epoch, ID: newID(), Time: at, Type: protocol.EndType, End: true}
 			if err := b.saveEvent(&end); err != nil {
 				return err
 			}
 		}
+		after = list.Next
 	}
 	return nil
 }
