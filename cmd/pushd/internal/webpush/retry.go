@@ -49,7 +49,7 @@ func (s *Service) enqueue(j *job, d *device, m *message, a attempt) error {
 	// The id is that of the lease. One of the event would let deduplication discard the retry of a replay or a redelivery.
 	id := sha256.Sum256([]byte(j.event.Receipt + " " + d.ID))
 	publish := protocol.Publish{Event: p.event()}
-	publish.Event.ID, publish.Event.Topic = encodeBase64(id[:18]), protocol.WebPushRetryPrefix+strings.NewReplacer("[", "", "]", "").Replace(d.Service)
+	publish.Event.ID, publish.Event.Topic = encodeBase64(id[:18]), retryTopicOf(d.Service)
 	ctx, cancel := context.WithTimeout(j.settling, settleTimeout)
 	defer cancel()
 	return persist(ctx, func() error {
@@ -59,6 +59,11 @@ func (s *Service) enqueue(j *job, d *device, m *message, a attempt) error {
 		_, err := s.o.Broker.Publish(ctx, &publish)
 		return err
 	})
+}
+
+// retryTopicOf leaves out the brackets of an IPv6 address, which a topic cannot have.
+func retryTopicOf(service string) string {
+	return protocol.WebPushRetryPrefix + strings.Replace(strings.TrimPrefix(service, "["), "]", "", 1)
 }
 
 // event returns the event that stores p, without a topic and an id. Its payload is the original's.
