@@ -77,6 +77,7 @@ func startGuarded(t *testing.T) *guarded {
 	file := func(name string) string { return filepath.Join(dir, name) }
 	mustRun(t, "keygen", file("cluster.key"))
 	mustRun(t, "keygen", file("auth.key"))
+	mustRun(t, "keygen", "--webpush", file("webpush.key"))
 	writeFile(t, file("keys.jsonl"), "")
 	writeFile(t, file("sources.yaml"), "- {name: shop, scheme: token, header: X-Token, id_header: X-Id, topic: shop.in, secrets: [k7Qm2vXr9LpT4wZn]}")
 	c := &guarded{
@@ -85,9 +86,10 @@ func startGuarded(t *testing.T) *guarded {
 			"auth.key": file("auth.key"), "keys.jsonl": file("keys.jsonl"), "cluster.key": file("cluster.key"),
 			"big": "[" + strings.Join(slices.Repeat([]string{`{"topic":"big","data":"` + strings.Repeat("x", 1<<20) + `"}`}, 15), ",") + "]",
 		},
-		token:    mustRun(t, "token", "--auth-hs256-key-file", file("auth.key"), "--sub", "operator", "--cap", "**=sub,pub,hist,pres,end", "--cap", "$**=admin,pull"),
+		token:    mustRun(t, "token", "--auth-hs256-key-file", file("auth.key"), "--sub", "operator", "--cap", "**=sub,pub,hist,pres,end,push", "--cap", "$**=admin,pull"),
 		answered: map[string]bool{},
 	}
+	c.flags = append(c.flags, "--webpush-key-file", file("webpush.key"), "--webpush-subject", "mailto:ops@example.com", "--webpush-allow-host", "127.0.0.1")
 	for i := range 3 {
 		args := c.flags
 		if i > 0 {

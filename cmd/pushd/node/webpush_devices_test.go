@@ -1,14 +1,20 @@
 package node
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/witness"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/client"
 )
 
 func TestATopicKeepsItsMostRecentlyRegisteredDevices(t *testing.T) {
@@ -131,6 +137,32 @@ func TestANodeThatIsCutOffNeverTakesItsDevicesForCurrent(t *testing.T) {
 		w.within(time.Minute, "the cluster whole again", w.whole)
 		if got := w.devices("users.ann"); len(got) > 0 {
 			t.Errorf("got %+v, want none", got)
+		}
+	})
+}
+
+func TestTheGoClientManagesDevices(t *testing.T) {
+	inPushWorld(t, 1, func(w *pushWorld) {
+		dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return w.net.Dial(ctx, witnessHost, addr) }
+		c, err := client.New(client.Options{Servers: []string{w.api.url(0)}, Token: witness.AdminKey, Dial: dial})
+		if err != nil {
+			w.Fatal(err)
+		}
+		defer c.Close()
+		var subscription protocol.PushSubscription
+		if err := json.Unmarshal([]byte(subscriptionOf("a.test/phone")), &subscription); err != nil {
+			w.Fatal(err)
+		}
+		key, keyErr := c.WebPushKey(w.Context())
+		phone, err := c.RegisterDevice(w.Context(), "users.ann", subscription)
+		if err := errors.Join(keyErr, err); err != nil {
+			w.Fatal(err)
+		}
+		w.notify("users.ann", "hi", "")
+		wantText(t, "the token", w.wantRequests("a.test/phone", 1)[0].header.Get("Authorization"), ", k="+key)
+		err = c.DeleteDevice(w.Context(), "users.ann", "")
+		if list, _ := c.Devices(w.Context(), "users.ann"); err == nil || !slices.Equal(list.Devices, []protocol.Device{phone}) {
+			t.Errorf("after deleting without an id: got %v and %+v, want an error and the device", err, list)
 		}
 	})
 }

@@ -46,25 +46,26 @@ func TestEventsThatCannotBeSentAreDeadLetteredOnlyIfADeviceWantsThem(t *testing.
 		w.register("users.ann", "a.test/ann")
 		for _, topic := range []string{"users.nobody", "users.ann"} {
 			w.notify(topic, strings.Repeat("x", 3994), "")
-			for _, query := range []string{"push-ttl=29d", "push-ttl=soon", "push-urgency=urgent", "push-ttl=1ns"} {
+			for _, query := range []string{"push-ttl=29d", "push-ttl=soon", "push-urgency=urgent"} {
 				w.notify(topic, "hi", "header."+query)
 			}
 		}
 		w.notify("users.ann", "typing", "ack=none")
 		w.must(http.MethodPost, "/v1/topics/users.ann/end", "")
 		w.finish(5 * time.Second)
-		w.wantDead("webpush", "3994 bytes", "at most 28d", "push-ttl", "push-urgency", "TTL of 1ns expired")
+		w.wantDead("webpush", "3994 bytes", "at most 28d", "push-ttl", "push-urgency")
 		if w.wantRequests("a.test/ann", 0); len(w.devices("users.ann")) != 1 {
 			t.Error("the device was removed")
 		}
 	})
 }
 
-func TestADeviceGetsNoEventFromLongBeforeItsRegistration(t *testing.T) {
+func TestADeviceGetsNoEventThatHasExpiredOrPrecedesItsRegistration(t *testing.T) {
 	inPushWorld(t, 1, func(w *pushWorld) {
 		w.notify("users.ann", "old", "")
 		time.Sleep(3 * time.Second)
 		w.notify("users.ann", "recent", "")
+		w.notify("users.ann", "short-lived", "header.push-ttl=10s")
 		time.Sleep(3 * time.Second)
 		w.register("users.ann", "a.test/ann")
 		time.Sleep(10 * time.Second)
@@ -74,6 +75,7 @@ func TestADeviceGetsNoEventFromLongBeforeItsRegistration(t *testing.T) {
 		if got := w.wantRequests("a.test/ann", 1); got[0].payload != len("recent") {
 			t.Errorf("got a payload of %d bytes, want the recent event", got[0].payload)
 		}
+		w.wantDead("webpush", "TTL of 10s expired")
 	})
 }
 
