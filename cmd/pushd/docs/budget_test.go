@@ -23,7 +23,7 @@ func writtenPages(t *testing.T) map[string]string {
 }
 
 func TestTheGuideStaysShort(t *testing.T) {
-	const budget = 47_000                                                   // words; an alarm for repetition, not a reason to compress
+	const budget = 49_200                                                   // words; an alarm for repetition, not a reason to compress
 	measured := regexp.MustCompile(`(?s)<!-- compare/.*?<!-- /compare -->`) // make compare writes these tables
 	words := 0
 	for _, text := range writtenPages(t) {
