@@ -27,6 +27,8 @@ func TestTheNpmPackageWorks(t *testing.T) {
 	project := npmProject(t)
 	writeFile(t, filepath.Join(project, "use.mts"), `import { Client, Members, type PushdEvent } from "@pushd/client";
 import { LiveState, preload } from "@pushd/client/live-state";
+import { disablePush, enablePush } from "@pushd/client/push";
+import "@pushd/client/push-worker";
 import { createResumableStreamContext, createToken } from "@pushd/client/server";
 const client = new Client({ url: "http://127.0.0.1:7340" });
 const room: Members = new Members();
@@ -43,6 +45,9 @@ for await (const event of client.subscribe<{ n: number }>("a")) console.log(even
 (await client.history<{ n: number }>("a")).events[0].data.m;
 // @ts-expect-error: nor for a worker
 await client.consume<{ n: number }>("a", (e, { signal }) => signal.aborted || e.attempt + e.data.m, { concurrency: 2 }).close();
+const device: string = (await enablePush(client, ["a"], await navigator.serviceWorker.ready))[0].id;
+// @ts-expect-error: the registration must be awaited
+await disablePush(client, navigator.serviceWorker.ready);
 const token: string = createToken({ secret: "s", sub: "ann", cap: ["a=sub"] });
 const resumed: ReadableStream<string> | null | undefined = await createResumableStreamContext({ client }).resumeExistingStream(token);
 const count: number | undefined = new LiveState(client, "a", { load: async () => 1, reduce: (n) => n + 1 }).snapshot.state;

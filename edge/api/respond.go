@@ -128,7 +128,12 @@ const consolePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; 
 func StaticRoutes() []Route {
 	recovery := Page("/pusher-recovery.js", forAnyPage(embedded("pusher-recovery.js", js.PusherRecovery())))
 	recovery.AnyOrigin = true
-	list := []Route{Page("/pushd.js", forAnyPage(embedded("pushd.js", js.Bundle()))), recovery}
+	list := []Route{
+		Page("/pushd.js", forAnyPage(embedded("pushd.js", js.Bundle()))),
+		Page("/pushd-push.js", forAnyPage(embedded("pushd-push.js", js.Push()))),
+		Page("/pushd-push-worker.js", forAnyPage(embedded("pushd-push-worker.js", js.PushWorker()))),
+		recovery,
+	}
 	files, err := console.Files.ReadDir(".")
 	if err != nil {
 		panic("edge: embedded folder is missing: " + err.Error())

@@ -14,12 +14,18 @@ var modules embed.FS
 // another module is left out, and only what pushd.js exports is exported. The
 // worker, which the package imports lazily, is included, so that a saved copy is complete.
 func Bundle() []byte {
-	var out []byte
-	for _, name := range []string{
+	out := concatenate(
 		"input.js", "arguments.js", "signatures.js", "wire.js", "deprecated.js", "filter.js", "tokens.js",
 		"publication.js", "publisher.js", "socket.js", "shared.js", "tab.js", "transports.js",
 		"subscription.js", "consume.js", "pushd.js",
-	} {
+	)
+	return bytes.Replace(out, []byte(`import("./consume.js")`), []byte(`Promise.resolve({ ConsumerWorker })`), 1)
+}
+
+// concatenate joins modules without their imports. Only the last one keeps its exports.
+func concatenate(names ...string) []byte {
+	var out []byte
+	for i, name := range names {
 		text, err := modules.ReadFile(name)
 		if err != nil {
 			panic("js: embedded file is missing: " + err.Error())
@@ -28,11 +34,11 @@ func Bundle() []byte {
 			if bytes.HasPrefix(line, []byte("import ")) || bytes.HasPrefix(line, []byte("/** @import ")) {
 				continue
 			}
-			if name != "pushd.js" {
+			if i < len(names)-1 {
 				line = bytes.TrimPrefix(line, []byte("export "))
 			}
 			out = append(out, line...)
 		}
 	}
-	return bytes.Replace(out, []byte(`import("./consume.js")`), []byte(`Promise.resolve({ ConsumerWorker })`), 1)
+	return out
 }

@@ -52,6 +52,8 @@ const calls = {
   "context.resumableStream": { args: () => [++ids, makeStream, 0] },
   "context.hasExistingStream": { args: () => [++ids] },
   "context.stop": { args: () => [++ids] },
+  "enablePush": { args: () => [client, "walk", { unregister: nothing }] },
+  "disablePush": { args: () => [client, { unregister: nothing }] },
   // Nodes serve this add-on as a file of its own, so it checks its one argument itself.
   "recover": { args: () => [{ send_event: nothing, connection: { bind_global: nothing } }], surplus: false },
 };
@@ -69,6 +71,7 @@ const instances = {
 /** Yields the name of each entry point that has parameters, and a function that calls it. */
 async function* entryPoints() {
   for (const path of Object.keys(exports)) {
+    if (path === "./push-worker") continue; // it exports nothing, and runs only in a service worker
     for (const [name, value] of Object.entries(await import("@pushd/client" + path.slice(1)))) {
       const [, members] = new RegExp(`class ${name}\\b.*?\\{\n(.*?)\n\\}`, "s").exec(types) ?? [];
       if (name.startsWith("use")) yield [name, (args) => renderToString(createElement(() => void value(...args)))];

@@ -1,0 +1,35 @@
+//go:build ci
+
+package integration
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+func TestTheWebPushModulesWorkInAFakeBrowser(t *testing.T) {
+	dir := sdkProject(t)
+	for _, script := range []string{"push", "push-worker"} {
+		t.Run(script, func(t *testing.T) { must(t, dir, "node", script+".mjs") })
+	}
+}
+
+// The served module is several files in one scope, whose names can collide.
+func TestANodeServesTheWebPushModule(t *testing.T) {
+	dir, node := sdkProject(t), startNode(t, "n1")
+	for _, name := range []string{"pushd.js", "pushd-push.js"} {
+		text, err := node.get("/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		writeFile(t, filepath.Join(dir, name), string(text))
+	}
+	writeFile(t, filepath.Join(dir, "package.json"), `{"type":"module"}`)
+	got := must(t, dir, "node", "--input-type=module", "--eval", `import { Client, PushdError } from "./pushd.js";
+import * as push from "./pushd-push.js";
+const err = await push.enablePush(new Client(), "a", { unregister() {} }).catch((err) => err);
+console.log(Object.keys(push).join(), err.code, err instanceof PushdError);`)
+	if want := "disablePush,enablePush push_unsupported true\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
