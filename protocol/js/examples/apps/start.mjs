@@ -12,7 +12,7 @@ import { parseArgs, promisify } from "node:util";
 /** The node settings that each application needs. */
 const settings = new Map([
   ["board", []],
-  ["chat", []],
+  ["chat", ["--webpush-key-file", "webpush.key", "--webpush-subject", "mailto:chat@example.com"]],
   ["stream", []],
   ["dashboard", ["--auth-public", "devices.*=sub,hist", "--auth-keys-file", "keys.jsonl"]],
   ["webhooks", ["--webhook-allow-http", "--webhook-allow-private"]],
@@ -134,6 +134,7 @@ async function main() {
     throw new Error(`cannot run ${pushctl}: run "make build", or set PUSHD_BINARY to the path of pushd`);
   });
   if (app === "board") await buildBoard();
+  if (app === "chat") await run(pushctl, ["keygen", "--webpush", "webpush.key"]);
   const database = app === "dashboard" && (await startDatabase());
   if (database) await prepareOutbox(database);
   await startCluster(Number(values["port-offset"]), flags);

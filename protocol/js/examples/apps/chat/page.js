@@ -1,4 +1,5 @@
 import { Client, Members } from "@pushd/client";
+import { disablePush, enablePush } from "@pushd/client/push";
 import { $, button, call, clock, h, notify, showError, showState, signIn } from "../shared/ui.js";
 
 /** @typedef {{name: string, owner?: string}} Room */
@@ -18,7 +19,7 @@ const client = new Client({
     return me.token;
   },
 });
-let room = me.rooms[0];
+let room = me.rooms.find(({ name }) => location.hash === `#${name}`) ?? me.rooms[0]; // a notification links to its room
 let visit = new AbortController(); // aborted when the user leaves the room
 let lastTyped = 0;
 /** The timers that hide each user's typing indicator. @type {Map<string, number>} */
@@ -111,8 +112,25 @@ async function enter(next) {
   visit.signal.onabort = () => subscription.close();
 }
 
+async function enableNotifications() {
+  await enablePush(client, `notify.${me.user}`, await navigator.serviceWorker.register("/sw.js"));
+  Object.assign($("push"), { textContent: "Notifications are on", disabled: true });
+}
+
+async function logOut() {
+  try {
+    const registration = await navigator.serviceWorker?.getRegistration();
+    if (registration) await disablePush(client, registration);
+  } finally {
+    await call("/logout");
+  }
+}
+
 $("me").textContent = `Signed in as ${me.user} (demo login)`;
-$("logout").onclick = () => call("/logout");
+$("push").hidden = !navigator.serviceWorker;
+$("push").onclick = enableNotifications;
+if (globalThis.Notification?.permission === "granted") enableNotifications().catch(showError); // also stops a previous user's
+$("logout").onclick = logOut;
 $("scroll").onscroll = () => $("scroll").scrollTop < 40 && !$("older").hidden && $("older").click();
 $("text").oninput = () => {
   if (Date.now() - lastTyped < typingMs / 2) return;

@@ -1,4 +1,4 @@
-// The backend decides who is in which room. Messages go from the pages straight to pushd.
+// The backend decides who is in which room, and who is notified. Messages go from the pages straight to pushd.
 import { revokeTokens } from "@pushd/client/server";
 import { connect, json, sign, tokenSeconds } from "../shared/backend.mjs";
 import { HttpError, demoLogin, serve, sessions } from "../shared/http.mjs";
@@ -8,22 +8,40 @@ const rooms = [
   { name: "general", members: new Set(names.keys()) },
   { name: "design", members: new Set(["ann", "bob"]), owner: "ann" },
 ];
-const pushd = connect("chat.general=sub,pub,hist", "$revocations=admin", "$policies=admin");
+const previewLength = 200; // a Web Push message has at most 3,993 bytes
+const pushd = connect(
+  "chat.*=sub,pub,hist", "notify.*=sub,pub,hist,push", "$consumers=admin", "$consumers.mentions=pull", "$revocations=admin", "$policies=admin",
+);
 
 /** Makes every page of a user fetch a new token. @param {string} sub */
 const revoke = (sub) => revokeTokens(pushd, { sub, until: Math.ceil(Date.now() / 1000) + tokenSeconds });
+
+/** Notifies the members of a room whom a message mentions. @param {import("@pushd/client").PushdEvent} event */
+async function notifyMentioned({ topic, epoch, offset, sender = "", data }) {
+  const room = rooms.find(({ name }) => topic === `chat.${name}`);
+  if (!room || typeof data !== "string") return;
+  const notification = { title: `${names.get(sender) ?? sender} in #${room.name}`, body: [...data].slice(0, previewLength).join(""), url: `/#${room.name}` };
+  for (const user of new Set(data.match(/(?<=\B@)\w+/g))) {
+    // With this id, a message that the worker receives again is not published twice.
+    if (room.members.has(user)) await pushd.publish(`notify.${user}`, notification, { id: `${topic}:${epoch}:${offset}` });
+  }
+}
 
 await pushd.request("/v1/policies/chat.*", json("PUT", { max_age: "90d", max_events: "unlimited" }));
 if ((await pushd.history("chat.general", { limit: 1 })).events.length === 0) {
   await Promise.all(Array.from({ length: 120 }, (_, i) => pushd.publish("chat.general", `Sample message ${i + 1}`)));
 }
 
+await pushd.request("/v1/consumers/webpush", json("PUT", { topics: ["notify.*"] })); // the nodes are its workers
+await pushd.request("/v1/consumers/mentions", json("PUT", { topics: ["chat.*"] }));
+pushd.consume("mentions", notifyMentioned);
+
 await serve(import.meta.url, {
   ...demoLogin([...names.keys()]),
 
   "/token": ({ user }) => {
     const joined = rooms.filter(({ members }) => members.has(user)).map(({ name, owner }) => ({ name, owner }));
-    const cap = joined.map(({ name }) => `chat.${name}=sub,pub,hist,pres`);
+    const cap = [...joined.map(({ name }) => `chat.${name}=sub,pub,hist,pres`), `notify.${user}=sub,push`];
     return { user, rooms: joined, token: sign({ sub: user, cap, info: { name: names.get(user) }, rate: 10 }) };
   },
 
@@ -38,5 +56,6 @@ await serve(import.meta.url, {
   "/logout": async ({ user }) => {
     for (const [session, owner] of sessions) if (owner === user) sessions.delete(session);
     await revoke(user);
+    await pushd.request(`/v1/topics/notify.${user}/devices`, { method: "DELETE", tries: 8 }); // devices outlive tokens
   },
 });

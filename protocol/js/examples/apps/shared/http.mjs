@@ -57,13 +57,15 @@ async function readCall(request) {
 export async function serve(moduleUrl, routes = {}, script = "page.js") {
   const read = (/** @type {string} */ path) => readFileSync(new URL(path, moduleUrl), "utf8");
   // Serving the client from here lets the page load while any node is down.
-  const client = await new Client({ url: nodes }).request("/pushd.js", { tries: 8 });
+  const download = async (/** @type {string} */ path) => (await new Client({ url: nodes }).request(path, { tries: 8 })).text();
   const files = new Map([
     ["/", ["text/html", read("index.html")]],
     ["/page.js", ["text/javascript", read(script)]],
     ["/shared/ui.js", ["text/javascript", read("../shared/ui.js")]],
     ["/shared/style.css", ["text/css", read("../shared/style.css")]],
-    ["/pushd.js", ["text/javascript", await client.text()]],
+    ["/pushd.js", ["text/javascript", await download("/pushd.js")]],
+    ["/pushd-push.js", ["text/javascript", await download("/pushd-push.js")]],
+    ["/sw.js", ["text/javascript", await download("/pushd-push-worker.js")]],
   ]);
   const handlers = new Map(Object.entries({ "/nodes": () => nodes, ...routes }));
   const port = Number(process.env.PORT ?? 8000);
