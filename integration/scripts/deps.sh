@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Installs the programs that make ci and make release-check need beside Go, on Debian or Ubuntu.
+# Installs the programs that make ci needs beside Go, on Debian or Ubuntu. With the argument release, it also installs
+# those that only make release-check needs.
 set -euo pipefail
 
 # Each entry is COMMAND:PACKAGE.
@@ -8,6 +9,14 @@ programs=(
 	nft:nftables ip:iproute2 systemd-analyze:systemd strace:strace mkfs.ext4:e2fsprogs
 	node:nodejs npm:npm php:php-cli curl:curl gcc:build-essential git:git shellcheck:shellcheck
 )
+case "${1:-}" in
+"") ;;
+release) command -v firefox >/dev/null || programs+=(firefox-esr:firefox-esr) ;;
+*)
+	echo "usage: $0 [release]" >&2
+	exit 2
+	;;
+esac
 
 missing=()
 for program in "${programs[@]}"; do

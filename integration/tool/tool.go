@@ -19,7 +19,7 @@ func Find(t testing.TB, names ...string) string {
 			return path
 		}
 	}
-	Missing(t, names[0]+" is not installed (make deps installs it)")
+	Missing(t, names[0]+" is not installed (make deps installs it; for make release-check, add TIER=release)")
 	return ""
 }
 
