@@ -236,3 +236,17 @@ func TestAStoppingNodeHandsItsMessagesOver(t *testing.T) {
 		w.wantRequests("a.test/quick", 1)
 	})
 }
+
+func TestARateLimitedDeviceDoesNotStopTheRetriesOfItsService(t *testing.T) {
+	inPushWorld(t, 1, func(w *pushWorld) {
+		w.register("users.noisy", "a.test/noisy")
+		w.register("users.ann", "a.test/ann")
+		w.reply("a.test/noisy", pushReply{status: 429, retryAfter: "3600"})
+		w.reply("a.test/ann", pushReply{status: 502}, pushReply{})
+		w.flood(2200, "users.noisy")
+		w.within(10*time.Second, "the first attempts", func() bool { return len(w.received("a.test/noisy")) == 2200 })
+		time.Sleep(time.Second)
+		w.notify("users.ann", "hi", "")
+		w.within(5*time.Second, "the retry", func() bool { return len(w.received("a.test/ann")) == 2 })
+	})
+}

@@ -4,7 +4,7 @@
 //
 //   - The last event of $webpush.devices.TOPIC lists the devices of TOPIC. A change replaces it on condition of its offset.
 //   - The consumer webpush selects the events. One is acknowledged once each of its devices has had a response that
-//     needs no retry, or has an event in $webpush.retry.SERVICE.
+//     needs no retry, or has an event in $webpush.retry.SERVICE.SHARD.
 //   - The consumer webpush-retry delivers those events, each to one device.
 //
 // Only the statuses 404 and 410 remove a device. An endpoint is a credential: it appears in no error, log line, metric

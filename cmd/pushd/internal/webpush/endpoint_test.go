@@ -70,7 +70,7 @@ func FuzzParseEndpoint(f *testing.F) {
 		if host := canonicalHost(must(url.Parse(text)).Hostname()); !isAtOrBelow(host, at.provider) {
 			t.Errorf("accepted the host %q for the provider %q", host, at.provider)
 		}
-		if err := protocol.CheckTopic(retryTopicOf(at.service)); err != nil {
+		if err := protocol.CheckTopic(retryTopicOf(protocol.Device{Service: at.service})); err != nil {
 			t.Errorf("accepted %q, which has no retry topic: %v", text, err)
 		}
 	})

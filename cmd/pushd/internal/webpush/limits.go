@@ -39,7 +39,9 @@ const (
 	retryAttempts = 8
 	firstBackoff  = 2 * time.Second // as that of consumers
 	retryMaxAge   = "72h"
-	retryEvents   = 1_000_000 // per push service
+	retryShards   = 16        // topics per push service
+	retryEvents   = 1_000_000 // per topic
+	retryBytes    = 256 << 20 // per topic; together, a million of the largest messages
 )
 
 // Push services.

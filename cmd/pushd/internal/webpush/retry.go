@@ -49,7 +49,7 @@ func (s *Service) enqueue(j *job, d *device, m *message, a attempt) error {
 	// The id is that of the lease. One of the event would let deduplication discard the retry of a replay or a redelivery.
 	id := sha256.Sum256([]byte(j.event.Receipt + " " + d.ID))
 	publish := protocol.Publish{Event: p.event()}
-	publish.Event.ID, publish.Event.Topic = encodeBase64(id[:18]), retryTopicOf(d.Service)
+	publish.Event.ID, publish.Event.Topic = encodeBase64(id[:18]), retryTopicOf(d.Device)
 	ctx, cancel := context.WithTimeout(j.settling, settleTimeout)
 	defer cancel()
 	return persist(ctx, func() error {
@@ -61,9 +61,11 @@ func (s *Service) enqueue(j *job, d *device, m *message, a attempt) error {
 	})
 }
 
-// retryTopicOf leaves out the brackets of an IPv6 address, which a topic cannot have.
-func retryTopicOf(service string) string {
-	return protocol.WebPushRetryPrefix + strings.Replace(strings.TrimPrefix(service, "["), "]", "", 1)
+// retryTopicOf returns one of the 16 retry topics of a device's service, since a topic with many waiting events holds up its
+// later ones. It leaves out the brackets of an IPv6 address, which a topic cannot have.
+func retryTopicOf(d protocol.Device) string {
+	service := strings.Replace(strings.TrimPrefix(d.Service, "["), "]", "", 1)
+	return fmt.Sprintf("%s%s.%x", protocol.WebPushRetryPrefix, service, sha256.Sum256([]byte(d.ID))[0]%retryShards)
 }
 
 // event returns the event that stores p, without a topic and an id. Its payload is the original's.

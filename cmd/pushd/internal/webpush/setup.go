@@ -83,7 +83,7 @@ func (s *Service) requireKept(topic string) error {
 // prepareRetries makes sure that an event in a retry topic is kept and delivered. An operator may change the policy's
 // limits and the consumer's attempts.
 func (s *Service) prepareRetries(ctx context.Context) error {
-	wanted := protocol.Policy{Pattern: retryPattern, MaxEvents: retryEvents, MaxBytes: retention.UnlimitedCount, MaxAge: retryMaxAge}
+	wanted := protocol.Policy{Pattern: retryPattern, MaxEvents: retryEvents, MaxBytes: retryBytes, MaxAge: retryMaxAge}
 	if err := s.preparePolicy(ctx, wanted, func(protocol.Policy) bool { return true }); err != nil {
 		return err
 	}
