@@ -69,8 +69,8 @@ COUNT ?= 20
 stress: ## repeat the tests in files changed since BASE (HEAD) COUNT (20) times under load; RUN=REGEXP selects some
 	$(SCRIPTS)/stress.sh '$(BASE)' '$(COUNT)' '$(value RUN)'
 
-deps: ## install the programs that the next three tasks need (Debian, Ubuntu)
-	$(SCRIPTS)/deps.sh
+deps: ## install the programs that the next two tasks need (Debian, Ubuntu); TIER=release adds those of the third
+	$(SCRIPTS)/deps.sh $(TIER)
 
 ci: test ## before a merge: make test, then make gates
 	@$(MAKE) gates
