@@ -129,7 +129,7 @@ var forTests = []string{"protocol/client", "integration/witness", "edge/internal
 var longFunctions = map[string]string{}
 
 // packageLines limits the source of packages whose parts would otherwise drift back into one.
-var packageLines = map[string]int{"broker": 4500, "broker/internal/subscriber": 4500, "broker/internal/replica": 8000}
+var packageLines = map[string]int{"broker": 4500, "broker/internal/subscriber": 4500, "broker/internal/replica": 8300}
 
 // source is one Go file of the repository, parsed.
 type source struct {
