@@ -17,10 +17,7 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-const (
-	webPushPrefix = "$webpush."
-	devicesPrefix = webPushPrefix + "devices." // followed by a topic, the list of its Web Push devices
-)
+const webPushPrefix = "$webpush."
 
 // snapshotTopics selects everything that can be read, the system's records too. Without consumers it omits their dead
 // letters, which need another permission. So do the topics of Web Push.
@@ -71,7 +68,7 @@ func (a *Admin) snapshotHead(ctx context.Context) (*wire.SnapshotHead, error) {
 // offsets, ids and times; each topic begins a new epoch. Policies that exist already
 // stay as they are. The restore fails at a topic that exists already. If it failed, call
 // it again with the same snapshot: it continues where it was. If only is not empty, it
-// restores the topics that one of the selectors matches, and nothing else.
+// restores the topics that one of the selectors matches, with their Web Push devices, and nothing else.
 //
 // To keep all times in a cluster with another number of partitions, r must also be an
 // [io.ReaderAt] and an [io.Seeker], as a file is, or come from [wire.SortSnapshot]. The

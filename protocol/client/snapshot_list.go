@@ -85,7 +85,7 @@ func (l *listedTopics) passEvent(e *protocol.Event) (late bool) {
 // passGap notes events that were gone before they could be saved. A list of devices that was replaced stays unread,
 // because the backup would otherwise have neither version.
 func (l *listedTopics) passGap(g *protocol.Gap) {
-	if strings.HasPrefix(g.Topic, devicesPrefix) && g.Reason == protocol.GapExpired {
+	if strings.HasPrefix(g.Topic, protocol.WebPushDevicesPrefix) && g.Reason == protocol.GapExpired {
 		return
 	}
 	key := l.key(g.Topic, g.Epoch)

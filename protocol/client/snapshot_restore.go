@@ -18,7 +18,7 @@ const reasonRetimed = "restored with events whose times may have changed; after 
 
 // RestoreOptions select what is restored. The zero value restores the whole snapshot.
 type RestoreOptions struct {
-	Topics     []protocol.Selector // if set, only the events of these topics
+	Topics     []protocol.Selector // if set, only the events of these topics, and their Web Push devices unless the cluster has some
 	NoWebhooks bool
 }
 
@@ -58,6 +58,10 @@ type restorer struct {
 	revocations []protocol.Revocation // not sent yet
 	webhooks    []*protocol.WebhookBackup
 	consumers   []*protocol.ConsumerBackup
+
+	// For a restore of some topics.
+	policies   []protocol.Policy // of the snapshot
+	hasDevices map[string]bool   // in the cluster, by topic; nil until the first devices are restored
 }
 
 func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
@@ -72,6 +76,7 @@ func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
 		if s.events.id = restoreID(p.Head); all {
 			return s.admin.restorePolicies(ctx, p.Head.Policies)
 		}
+		s.policies = p.Head.Policies
 	case p.Revocation != nil && all:
 		s.revocations = append(s.revocations, *p.Revocation)
 	case p.Webhook != nil && all:
@@ -80,7 +85,12 @@ func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
 		s.consumers = slices.Insert(s.consumers, 0, p.Consumer) // once webpush exists, nodes would create it without its backlog
 	case p.Consumer != nil && all:
 		s.consumers = append(s.consumers, p.Consumer)
-	case p.Event != nil && (all || slices.ContainsFunc(s.options.Topics, func(t protocol.Selector) bool { return t.Match(p.Event.Topic) })):
+	case p.Event != nil && all:
+		return s.events.add(ctx, p.Event)
+	case p.Event != nil:
+		if selected, err := s.selects(ctx, p.Event.Topic); err != nil || !selected {
+			return err
+		}
 		return s.events.add(ctx, p.Event)
 	case p.End != nil:
 		return s.events.send(ctx)

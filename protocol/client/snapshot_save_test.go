@@ -208,7 +208,7 @@ func TestABackupHasOneEndPerEndedTopic(t *testing.T) {
 }
 
 func TestABackupHasDevicesThatChangeMeanwhile(t *testing.T) {
-	const devices = devicesPrefix + "user"
+	const devices = protocol.WebPushDevicesPrefix + "user"
 	var s backupSource
 	s.publish("a", devices)
 	s.before = func(path string) {

@@ -33,7 +33,7 @@ FILE - is standard output or input. save compresses a FILE named *.gz; restore a
 			{
 				Name: "restore", Usage: "restore a snapshot into a cluster that does not have its topics yet", ArgsUsage: "FILE",
 				Flags: append(clientFlags(),
-					&cli.StringSliceFlag{Name: "topic", Usage: "restore only `TOPIC`, or the topics of a pattern, and nothing else; repeatable"},
+					&cli.StringSliceFlag{Name: "topic", Usage: "restore only `TOPIC`, or the topics of a pattern, with their Web Push devices; repeatable"},
 					&cli.BoolFlag{Name: "no-webhooks", Usage: "skip the snapshot's webhooks, so that a copy of a cluster calls no endpoints"},
 				),
 				Action: withClient(1, restoreSnapshot),
