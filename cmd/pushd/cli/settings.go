@@ -151,7 +151,7 @@ func serviceSettings() []setting {
 		{"webhook-origin", groupWebhooks, "DNS `NAME` sent in the WebHook-Request-Origin header", "pushd", false, func(c *config) any { return &c.WebhookOrigin }},
 
 		{"webpush-key-file", groupWebPush, "`FILE` with the VAPID private key, in base64url or PEM (see pushctl keygen --webpush); the same on all nodes", "none: Web Push is off", false, func(c *config) any { return &c.WebPushKeyFile }},
-		{"webpush-subject", groupWebPush, "mailto: or https: `URL` at which push services can contact you", "none; required with webpush-key-file", false, func(c *config) any { return &c.WebPushSubject }},
+		{"webpush-subject", groupWebPush, "`ADDRESS` at which push services can contact you, such as mailto:ops@example.com or an https URL", "none; required with webpush-key-file", false, func(c *config) any { return &c.WebPushSubject }},
 		{"webpush-allow-host", groupWebPush, "`HOST`s of push services besides those of Chrome, Edge, Firefox and Safari. A private one also needs webhook-allow-host", "none", false, func(c *config) any { return &c.WebPushAllowHosts }},
 
 		{"log-level", groupTelemetry, "`LEVEL`: debug, info, warn or error", "info", true, func(c *config) any { return &c.LogLevel }},

@@ -40,8 +40,8 @@ var secretForms = map[string][]secretForm{
 	},
 }
 
-// withoutSecret are the settings that sound as if they had one. A private key is PEM, which no placeholder is.
-var withoutSecret = []string{"tls-key-file", "auth-public-key-file", "auth-keys-file", "auth-jwks-url", "insecure-cluster"}
+// withoutSecret are the settings that sound as if they had one. A private key has a format that no placeholder has.
+var withoutSecret = []string{"tls-key-file", "webpush-key-file", "auth-public-key-file", "auth-keys-file", "auth-jwks-url", "insecure-cluster"}
 
 func TestEverySettingWithASecretUsesTheOneReader(t *testing.T) {
 	soundsSecret := regexp.MustCompile("^\\S*(key|token)|(?i:secret|password|credential)|`URL`|shared key|cluster key")
