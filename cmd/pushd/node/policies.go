@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/cmd/pushd/internal/webpush"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/internode"
 )
@@ -35,6 +36,9 @@ func (p policies) Get(ctx context.Context, pattern string) (protocol.Policy, err
 }
 
 func (p policies) Put(ctx context.Context, policy protocol.Policy) error {
+	if err := webpush.CheckPolicy(p.n.catalog.Current(), policy); err != nil {
+		return err
+	}
 	switch {
 	case policy.WhenFull != protocol.WhenFullReject:
 		policy.WhenFull = "" // the default, in the format that every release reads
@@ -48,6 +52,9 @@ func (p policies) Put(ctx context.Context, policy protocol.Policy) error {
 
 func (p policies) Delete(ctx context.Context, pattern string) error {
 	if _, err := p.Get(ctx, pattern); err != nil {
+		return err
+	}
+	if err := webpush.CheckPolicyDeletion(p.n.catalog.Current(), pattern); err != nil {
 		return err
 	}
 	return p.change(ctx, catalog.DeletePolicy{Pattern: pattern})

@@ -91,18 +91,38 @@ func TestAnInvalidRegistrationSaysWhatIsWrong(t *testing.T) {
 	})
 }
 
+func TestNoPolicyRemovesDevicesWhileWebPushIsInUse(t *testing.T) {
+	inPushWorld(t, 1, func(w *pushWorld) {
+		const policies, brief = "/v1/policies/", `{"max_age":"1s"}`
+		w.register("users.ann", "a.test/phone")
+		time.Sleep(2 * time.Second)
+		w.wantRefusal(http.MethodDelete, policies+"$webpush.devices.**", "", "409", "devices")
+		for _, pattern := range []string{"$webpush.devices.**", "$webpush.devices.users.ann", "$webpush.*.users.*"} {
+			w.wantRefusal(http.MethodPut, policies+pattern, brief, "409", "devices")
+		}
+		for _, pattern := range []string{"$webpush.**", "$webpush.retry.x.*", "other.*"} {
+			w.must(http.MethodPut, policies+pattern, brief)
+			w.must(http.MethodDelete, policies+pattern, "")
+		}
+		if len(w.devices("users.ann")) != 1 {
+			t.Error("the device is gone")
+		}
+
+		w.must(http.MethodDelete, "/v1/consumers/webpush", "")
+		w.must(http.MethodPut, policies+"$webpush.devices.**", brief)
+		w.must(http.MethodPut, policies+"$webpush.devices.users.eve", brief)
+		w.must(http.MethodPut, "/v1/consumers/webpush", `{"topics":["users.*"]}`)
+		w.register("users.bob", "a.test/tablet")
+		wantText(t, "the policy", w.must(http.MethodGet, policies+"$webpush.devices.**", ""), `"max_age":"876000h`, `"max_events":1`)
+		w.wantRefusal(http.MethodPost, "/v1/topics/users.eve/devices", subscriptionOf("a.test/x"), "409", "$webpush.devices.users.eve")
+		w.must(http.MethodDelete, policies+"$webpush.devices.users.eve", "")
+		w.register("users.eve", "a.test/x")
+	})
+}
+
 func TestWebPushRepairsItsSetupAndNamesWhatItCannot(t *testing.T) {
 	inPushWorld(t, 1, func(w *pushWorld) {
-		const policy = "/v1/policies/$webpush.devices.**"
 		w.register("users.ann", "a.test/phone")
-		for _, harm := range [][2]string{{http.MethodDelete, ""}, {http.MethodPut, `{"max_age":"1h"}`}} {
-			w.must(harm[0], policy, harm[1])
-			w.register("users.bob", "a.test/tablet")
-			wantText(t, "the policy", w.must(http.MethodGet, policy, ""), `"max_age":"876000h`, `"max_events":1`)
-		}
-		w.must(http.MethodPut, "/v1/policies/$webpush.devices.users.eve", `{"max_age":"1h"}`)
-		w.wantRefusal(http.MethodPost, "/v1/topics/users.eve/devices", subscriptionOf("a.test/x"), "409", "$webpush.devices.users.eve")
-
 		w.finish(5 * time.Second)
 		w.must(http.MethodDelete, "/v1/consumers/webpush-retry", "")
 		w.reply("a.test/phone", pushReply{status: 503}, pushReply{})

@@ -123,6 +123,27 @@ func TestEachFailureIsRetriedForItsDeviceAlone(t *testing.T) {
 	}
 }
 
+func TestAMessageIsDeadLetteredWhenItsTTLEndsDuringABackoff(t *testing.T) {
+	inPushWorld(t, 1, func(w *pushWorld) {
+		w.register("users.ann", "a.test/ann")
+		w.reply("a.test/ann", pushReply{status: 503})
+		w.notify("users.ann", "hi", "header.push-ttl=12s")
+		time.Sleep(14 * time.Second)
+		w.wantDead("webpush-retry", "TTL of 12s expired")
+	})
+}
+
+func TestTheLastSecondOfATTLIsNotSentAsZero(t *testing.T) {
+	inPushWorld(t, 1, func(w *pushWorld) {
+		w.register("users.ann", "a.test/ann")
+		w.notify("users.ann", "hi", "header.push-ttl=900ms")
+		w.finish(5 * time.Second)
+		if got := w.wantRequests("a.test/ann", 1)[0].header.Get("TTL"); got != "1" {
+			t.Errorf("got the TTL %s, want 1", got)
+		}
+	})
+}
+
 func TestRedeliveriesAndReplaysGetTheirOwnRetries(t *testing.T) {
 	inPushWorld(t, 1, func(w *pushWorld) {
 		w.register("users.ann", "a.test/ann")

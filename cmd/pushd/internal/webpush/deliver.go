@@ -69,7 +69,7 @@ func (s *Service) send(j *job, d *device, m *message, first bool) (a attempt) {
 }
 
 // sendInTurn waits for a slot of the push service. No delivery may begin after a device's removal was confirmed, so a
-// message that had to wait looks its device up again.
+// message that had to wait looks its device up again. If it has expired meanwhile, the retry consumer dead-letters it.
 func (s *Service) sendInTurn(j *job, at endpoint, d *device, m *message, first bool) attempt {
 	in := s.services.acquire(j.starting, at.origin(), first)
 	if in == nil {
@@ -78,7 +78,7 @@ func (s *Service) sendInTurn(j *job, at endpoint, d *device, m *message, first b
 	defer in.release()
 	if in.waited {
 		var err error
-		if d, err = s.lookUp(j.starting, d.ID, m); err != nil {
+		if d, err = s.lookUp(j.starting, d.ID, m); err != nil || m.checkTTL(s.o.Now()) != nil {
 			return attempt{result: deferred}
 		} else if d == nil {
 			return attempt{result: removed}

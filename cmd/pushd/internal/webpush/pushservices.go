@@ -19,7 +19,7 @@ type pushService struct {
 
 	// Guarded by pushServices.mu.
 	users         int           // messages that have a slot or wait for one
-	slow          chan struct{} // closed from when a request has taken slowAfter until another is faster
+	slow          chan struct{} // closed from when a request fails or has taken slowAfter, until another succeeds sooner
 	authorization string
 	signed        time.Time
 }
@@ -113,12 +113,14 @@ func (s *slot) release() {
 	s.all.leave(s.service)
 }
 
-// measure runs a request, and notes whether the service is slow.
-func (s *slot) measure(request func()) {
+// measure notes whether the service is slow, from a request that starts now and calls finish when it ends. A service that
+// fails counts as slow, because waiting for it gains nothing.
+func (s *slot) measure() (finish func(failed bool)) {
 	late := time.AfterFunc(slowAfter, func() { s.setSlow(true) })
-	request()
-	if late.Stop() {
-		s.setSlow(false)
+	return func(failed bool) {
+		if late.Stop() {
+			s.setSlow(failed)
+		}
 	}
 }
 

@@ -2,9 +2,11 @@ package webpush
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -45,16 +47,13 @@ func (s *Service) post(ctx context.Context, in *slot, at endpoint, d *device, m 
 	if err != nil {
 		return failure(err)
 	}
-	var resp *http.Response
-	var body []byte
-	in.measure(func() {
-		if resp, err = s.transport.RoundTrip(req); err == nil {
-			body, _ = io.ReadAll(io.LimitReader(resp.Body, maxReadBytes)) // the status stands without it
-			_ = resp.Body.Close()
-		}
-	})
+	finish := in.measure()
+	defer func() { finish(a.needsRetry()) }()
+	resp, err := s.transport.RoundTrip(req)
 	switch {
 	case err == nil:
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxReadBytes)) // the status stands without it
 		return interpret(at, resp, string(body), s.o.Now())
 	case ctx.Err() != nil:
 		return attempt{result: deferred}
@@ -89,7 +88,7 @@ func (s *Service) newRequest(ctx context.Context, in *slot, at endpoint, d *devi
 	h.Set("Content-Encoding", "aes128gcm")
 	h.Set("Content-Type", "application/octet-stream")
 	h.Set("User-Agent", userAgent)
-	h.Set("TTL", strconv.FormatInt(int64(max(m.timeLeft(now), 0)/time.Second), 10))
+	h.Set("TTL", strconv.Itoa(max(int(math.Ceil(m.timeLeft(now).Seconds())), 1))) // 0 would mean: drop it unless the browser is online
 	if m.urgency != "" {
 		h.Set("Urgency", m.urgency)
 	}
@@ -108,7 +107,8 @@ func interpret(at endpoint, resp *http.Response, body string, now time.Time) att
 	case status == http.StatusNotFound, status == http.StatusGone:
 		return attempt{result: gone}
 	}
-	a := failure(fmt.Errorf("%s responded with %d %s%s", at.service, status, http.StatusText(status), quote(at, body)))
+	reason := cmp.Or(body, resp.Header.Get("X-WNS-Error-Description")) // where Microsoft's service gives it
+	a := failure(fmt.Errorf("%s responded with %d %s%s", at.service, status, http.StatusText(status), quote(at, reason)))
 	if a.retryAfter = webhook.RetryAfter(resp.Header, now); status/100 == 4 && status != http.StatusRequestTimeout && status != http.StatusTooManyRequests {
 		a.result = refused
 	}

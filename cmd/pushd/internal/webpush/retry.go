@@ -122,15 +122,31 @@ func (s *Service) retry(j *job) verdict {
 	v := s.retryPending(j, &p)
 	if v.failure != "" {
 		v.failure = fmt.Sprintf("device %s of topic %s: %s", p.device, p.topic, v.failure)
-		v.delay = min(v.delay, max(p.timeLeft(s.o.Now()), time.Millisecond)) // then it is dead-lettered
+		if left := p.timeLeft(s.o.Now()); left < cmp.Or(v.delay, backoffAfter(j.event.Attempt)) {
+			v.delay = max(left, time.Millisecond) // then it is dead-lettered
+		}
 	}
 	return v
 }
 
+// backoffAfter returns how long a consumer waits after a failed attempt, without its jitter.
+func backoffAfter(attempt int) time.Duration {
+	delay := firstBackoff
+	for ; attempt > 1 && delay < maxBackoff; attempt-- {
+		delay *= 3
+	}
+	return min(delay, maxBackoff)
+}
+
+// standsForFailure reports whether a lease only repeats the failure that p records. An event cannot be published with a
+// delay, so its first lease counts that attempt and waits for the rest of the backoff.
+func (p *pending) standsForFailure(e *wire.LeasedEnvelope, now time.Time) bool {
+	return e.Attempt == 1 && (p.notBefore.After(now) || p.result == failed && e.MaxAttempts > 1)
+}
+
 func (s *Service) retryPending(j *job, p *pending) verdict {
-	// An event cannot be published with a delay. So its first lease stands for the attempt that has already failed.
-	if wait := p.notBefore.Sub(s.o.Now()); wait > 0 && j.event.Attempt == 1 {
-		return verdict{failure: cmp.Or(p.failure, string(p.result)), delay: wait}
+	if now := s.o.Now(); p.standsForFailure(j.event, now) {
+		return verdict{failure: cmp.Or(p.failure, string(p.result)), delay: max(p.notBefore.Sub(now), time.Millisecond)}
 	}
 	d, err := s.lookUp(j.starting, p.device, &p.message)
 	if err != nil {

@@ -74,7 +74,7 @@ func (s *Service) prepareDevices(ctx context.Context) error {
 // requireKept returns a conflict if a more specific policy would remove the devices of a topic.
 func (s *Service) requireKept(topic string) error {
 	p := s.o.Catalog.Current().PolicyInForce(protocol.WebPushDevicesPrefix + topic)
-	if limits := retention.LimitsOf(p); limits.Age < retention.UnlimitedAge || limits.Bytes < retention.DefaultBytes {
+	if !keepsDevices(p) {
 		return protocol.Conflict.Errorf("the retention policy %s would remove the devices of topic %s; delete that policy", p.Pattern, topic)
 	}
 	return nil
