@@ -32,6 +32,8 @@ type Response struct {
 	Status     int    // 0 means 201
 	RetryAfter string // the Retry-After header; "" omits it
 	Silent     bool   // hold the request until its sender gives up, or until another Response applies
+
+	Delay time.Duration // before the response
 }
 
 // Counts are the figures of a service since its start.
@@ -186,6 +188,11 @@ func (s *Service) receive(r *http.Request, d *Device, sender *token, m Message) 
 		}
 		s.mu.Lock()
 		response = cmp.Or(d.response, s.response)
+	}
+	if response.Delay > 0 {
+		s.mu.Unlock()
+		<-time.After(response.Delay)
+		s.mu.Lock()
 	}
 	s.counts.InFlight--
 	sender.inFlight--
