@@ -42,6 +42,29 @@ func TestADamagedEventIsFetchedFromAnotherReplica(t *testing.T) {
 	}
 }
 
+// Replicas write their segments at different times, and a quiet partition keeps its newest events in memory for long.
+func TestADamagedEventIsFetchedFromAReplicaThatHasNotWrittenIt(t *testing.T) {
+	pair := replicas(t, Options{ScrubRate: -1})
+	pair[0].fill(50)
+	pair[1].follow(pair[0], 50)
+	pair[0].cutSegment()
+	if s := segmentsOf(pair[1].logs[0].partition)[0]; int64(len(s.Unwritten)) != s.Size {
+		t.Fatalf("the other replica has %d of %d bytes in memory, want all", len(s.Unwritten), s.Size)
+	}
+	s := segmentsOf(pair[0].logs[0].partition)[0]
+	good, err := os.ReadFile(s.Path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	flip(t, s.Path, (s.Span(20).From+12)*8)
+	if got := pair[0].take(10, "earliest", "t0"); got[4] != "payload 20" {
+		t.Fatalf("got %q, want the damaged event as the fifth", got)
+	}
+	if now, _ := os.ReadFile(s.Path); !bytes.Equal(now, good) {
+		t.Error("the file differs from what it was before the damage")
+	}
+}
+
 func TestWithoutAnotherReplicaADamagedEventIsRefused(t *testing.T) {
 	pair := replicas(t, Options{ScrubRate: -1})
 	pair[0].fill(50) // the other has nothing

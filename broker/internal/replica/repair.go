@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/pushd/pushd/broker/segment"
 )
 
 // A record whose checksum fails is never given to a reader. All replicas store the same bytes. So the record is fetched
@@ -109,11 +111,24 @@ func (p *Replica) overwrite(position uint64, raw []byte) error {
 	return w.Overwrite(raw)
 }
 
-// RawRecord returns the stored bytes of a record, for another replica's repair. ok is false if it is not on file.
+// RawRecord returns the stored bytes of a record, for another replica's repair. ok is false if this replica lacks it.
 func (p *Replica) RawRecord(position uint64) (raw []byte, ok bool, err error) {
+	if r := p.inTail(position); r != nil { // it may not be on file yet
+		return segment.AppendRecord(nil, position, &r.Event), true, nil
+	}
 	w, ok := p.spanOf(position)
 	if ok {
 		raw, _, err = w.Raw()
 	}
 	return raw, ok, err
+}
+
+// inTail returns the record at a position, nil unless it is in memory.
+func (p *Replica) inTail(position uint64) *segment.Record {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if position > p.position {
+		return nil
+	}
+	return p.tail.at(position)
 }
