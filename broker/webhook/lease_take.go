@@ -196,6 +196,11 @@ func (t *taking) handOver(n *reader, it *item, c fetched, now time.Time) {
 		n.PutBack(it, now.Add(leasedElsewhere).UnixMilli())
 	default:
 		it.Topic, it.Worker = c.record.Topic, t.call.Worker
+		for _, other := range t.readers {
+			if other != n {
+				other.Revoke(it.Position)
+			}
+		}
 		n.Grant(it, t.call.Token, now.Add(t.lease).UnixMilli())
 		noteLeased(it, now, max(t.lease, leaseOf(t.to.hook)))
 		r := pulls.Receipt{Reader: strings.TrimPrefix(n.id, t.call.ID), Topic: it.Topic, Position: it.Position, Offset: c.record.Offset, Token: it.First}

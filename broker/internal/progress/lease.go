@@ -12,6 +12,15 @@ func (r *Reader) Grant(it *Item, token, until int64) {
 	r.hold(it, until)
 }
 
+// Revoke makes the receipt of an event's last lease invalid, because another reader has leased the event. That lease
+// must have ended. The event need not be open.
+func (r *Reader) Revoke(position uint64) {
+	if it := r.Open[position]; it != nil && it.First != 0 {
+		it.First = tokenReturned
+		r.touch(it)
+	}
+}
+
 // Acknowledge takes an event out of its queue, for [Reader.Complete]. The success of a probe ends the other backoffs.
 func (r *Reader) Acknowledge(it *Item) {
 	if !it.Leased {
