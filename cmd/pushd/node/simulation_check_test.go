@@ -137,6 +137,9 @@ func (s *sim) readAll(i int) map[string][]oracle.Event {
 	for {
 		b, err := sub.Next(ctx, 1000)
 		if err != nil {
+			if ctx.Err() == nil {
+				s.wrong(fmt.Errorf("%s: a reader from the earliest event got %w", s.name(i), err))
+			}
 			return have
 		}
 		for _, item := range b.Items {

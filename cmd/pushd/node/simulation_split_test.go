@@ -53,29 +53,29 @@ func startSplits(world *sim, seed uint64) *simSplits {
 	for i, selectors := range [][]string{{splitPattern}, {splitPattern}, {splitPattern, splitTopic(1)}, {splitTopic(2)}, {splitTopic(3), splitTopic(4)}} {
 		r := &splitReader{oracle.Reader{Ledger: s.ledger}, selectors, wire.Start{Kind: wire.StartEarliest}, map[string]uint64{}}
 		if s.readers = append(s.readers, r); i == 0 {
-			s.read(r, s.node(0), 1, 3)
+			_ = s.read(r, s.node(0), 1, 3)
 			continue
 		}
 		s.working.Go(func() {
 			for chance := newChance(seed, 30+uint64(i)); s.tick(5*time.Millisecond) && !s.Failed(); {
-				s.read(r, s.node(chance.IntN(simMachines)), 1+chance.IntN(10*i), 1+chance.IntN(8))
+				_ = s.read(r, s.node(chance.IntN(simMachines)), 1+chance.IntN(10*i), 1+chance.IntN(8))
 			}
 		})
 	}
 	return s
 }
 
-// read continues a subscriber on a node for some pages.
-func (s *simSplits) read(r *splitReader, n *Node, pages, limit int) {
+// read continues a subscriber on a node for some pages. It returns the error that ended it sooner, which a fault may cause.
+func (s *simSplits) read(r *splitReader, n *Node, pages, limit int) error {
 	if n == nil {
-		return
+		return nil
 	}
 	sub, err := n.subscribe(r.after, r.selectors)
 	if err != nil {
 		if protocol.CodeOf(err) != protocol.NoLeader {
 			s.wrong(err)
 		}
-		return
+		return err
 	}
 	defer sub.Close()
 	for ; pages > 0 && err == nil && !s.Failed(); pages-- {
@@ -92,6 +92,7 @@ func (s *simSplits) read(r *splitReader, n *Node, pages, limit int) {
 			r.last[item.Event.Topic], r.after = item.Event.Offset, wire.Start{Kind: wire.StartCursor, Cursor: item.Cursor}
 		}
 	}
+	return err
 }
 
 // pipeline publishes runs of events on one node without waiting. Those of a topic must be stored in order.
@@ -177,11 +178,12 @@ func (s *simSplits) isFrozen() bool {
 // wantEverythingRead resumes each subscriber once more, after the work has stopped.
 func (s *simSplits) wantEverythingRead() {
 	for i, r := range s.readers {
-		s.read(r, s.node(s.up()[i%len(s.up())]), 1000, 1000)
+		at := s.up()[i%len(s.up())]
+		ended := s.read(r, s.node(at), 1000, 1000)
 		for t := range splitTopics {
 			topic := splitTopic(t)
 			if want := s.ledger.Last(topic); r.last[topic] < want && (r.selectors[0] == splitPattern || slices.Contains(r.selectors, topic)) {
-				s.wrong(fmt.Errorf("a subscriber of %v stopped at offset %d of %s, want %d", r.selectors, r.last[topic], topic, want))
+				s.wrong(fmt.Errorf("subscriber %d of %v stopped at offset %d of %s, want %d; its last read on %s ended with: %v", i, r.selectors, r.last[topic], topic, want, s.name(at), ended))
 			}
 		}
 	}
