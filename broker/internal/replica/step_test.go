@@ -205,3 +205,27 @@ func TestCallsFromAnEventLoopGiveUpInsteadOfReadingAnIndex(t *testing.T) {
 		}
 	}
 }
+
+// A page cache that is too small for a step evicts its first pages while its last ones are loaded.
+func TestAStepThatKeepsMissingPagesFinallyWaitsForThem(t *testing.T) {
+	f := newFixture(t)
+	f.store(10, 2, "t%d")
+	f.cutSegment()
+	f.check(f.p.sealAll())
+	f.evictIndexes()
+	miss := f.p.tryView(func() { f.p.segments[0].Time(0) })
+	for name, run := range map[string]func(step func()){
+		"view":   f.p.view,
+		"update": func(step func()) { f.p.update(paced, func() bool { step(); return false }) },
+	} {
+		calls := 0
+		run(func() {
+			if calls++; calls <= 2*maxMisses && bool(paging.CurrentScope()) {
+				panic(miss)
+			}
+		})
+		if calls != maxMisses+1 {
+			t.Errorf("%s: got %d calls of the step, want %d", name, calls, maxMisses+1)
+		}
+	}
+}
