@@ -119,7 +119,10 @@ func endFrame(buf []byte, start int) []byte {
 }
 
 // readFrame reads a frame into new memory, since entries keep a part of it.
-func readFrame(r io.Reader) (peerFrame, error) {
+func readFrame(r io.Reader) (peerFrame, error) { return readFrameInto(r, nil) }
+
+// readFrameInto reads a frame whose body uses buf, if that is large enough.
+func readFrameInto(r io.Reader, buf []byte) (peerFrame, error) {
 	var h [peerHeaderSize]byte
 	if _, err := io.ReadFull(r, h[:]); err != nil {
 		return peerFrame{}, err
@@ -128,7 +131,10 @@ func readFrame(r io.Reader) (peerFrame, error) {
 	if n > maxPeerFrameBytes {
 		return peerFrame{}, fmt.Errorf("%w: %d bytes, at most %d are allowed", errFrame, n, maxPeerFrameBytes)
 	}
-	body := make([]byte, n)
+	if buf == nil || int(n) > cap(buf) {
+		buf = make([]byte, n)
+	}
+	body := buf[:n]
 	if _, err := io.ReadFull(r, body); err != nil {
 		return peerFrame{}, err
 	}

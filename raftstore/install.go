@@ -126,8 +126,9 @@ func (m *mux) serveInstall(o *outbox, in *bufio.Reader, node string) {
 			x.snapshots.fetching.Unlock()
 		}
 	}()
+	buf := make([]byte, 8+chunkBytes) // gigabytes of chunks would otherwise keep the garbage collector running
 	for {
-		f, err := readFrame(from)
+		f, err := readFrameInto(from, buf)
 		if err != nil {
 			return
 		}
