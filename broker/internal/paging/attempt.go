@@ -40,7 +40,7 @@ func Guard(access func()) (intact bool) {
 			return intact
 		}
 		miss.file.waits.Add(1)
-		miss.file.load(miss.page, miss.file.widePages())
+		miss.file.load(miss.page, miss.file.widePages(), nil)
 	}
 }
 
@@ -84,22 +84,35 @@ type Loader struct {
 	Wide bool // even the first loads are blocks, because later steps will need the neighbouring pages
 
 	misses map[*File]int
+	buf    []byte // reused, since a read can miss dozens of pages
 }
 
 // Load waits until a page is in memory.
 func (l *Loader) Load(m *Miss) {
+	pages := l.blockPages(m.file)
 	if l.misses == nil {
 		l.misses = map[*File]int{}
 	}
 	l.misses[m.file]++
+	l.buf = m.file.load(m.page, pages, l.buf)
+}
+
+// Prefetch starts the read that Load would make, and does not wait for it.
+func (l *Loader) Prefetch(m *Miss) {
+	from, to := m.file.block(m.page, l.blockPages(m.file))
+	adviseNeeded(m.file.bytes[from:to])
+}
+
+// blockPages returns the size of the next load from a file.
+func (l *Loader) blockPages(f *File) int {
 	pages := 1
 	if l.Wide {
-		pages = m.file.widePages()
+		pages = f.widePages()
 	}
-	for n := l.misses[m.file]; n > smallLoads && pages < groupPages; n-- {
+	for n := l.misses[f]; n >= smallLoads && pages < groupPages; n-- {
 		pages *= 2
 	}
-	m.file.load(m.page, pages)
+	return pages
 }
 
 func (f *File) widePages() int { return max(1, wideBytes>>f.pageShift) }

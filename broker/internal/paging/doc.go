@@ -11,6 +11,6 @@
 //
 // # Concurrency
 //
-// Any goroutine may call any method, but Close must not overlap with Need or with an access to the bytes. Loading never
-// touches the mapping, so it may overlap with Close.
+// Any goroutine may call any method, but Close must not overlap with Need or with an access to the bytes. Loading and
+// prefetching never read through the mapping, so they may overlap with Close.
 package paging

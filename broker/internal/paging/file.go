@@ -3,6 +3,7 @@ package paging
 import (
 	"math/bits"
 	"os"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -96,14 +97,30 @@ func (f *File) forget() {
 	}
 }
 
-// load reads the aligned block of n pages around a page. n is a power of two, at most groupPages. The pages count as
-// resident even if that fails, so that the repeated access meets the error itself.
-func (f *File) load(page, n int) {
-	first := page &^ (n - 1)
+// block returns the byte range of the aligned block of n pages around a page. n is a power of two, at most groupPages.
+func (f *File) block(page, n int) (from, to int) {
+	from = page &^ (n - 1) << f.pageShift
+	return from, min(from+n<<f.pageShift, len(f.bytes))
+}
+
+// load reads a block through buf, which it grows and returns. The pages count as resident even if that fails, so that
+// the repeated access meets the error itself.
+func (f *File) load(page, n int, buf []byte) []byte {
+	from, to := f.block(page, n)
 	if file, err := os.Open(f.path); err == nil {
 		disableReadahead(file)
-		_, _ = file.ReadAt(make([]byte, n<<f.pageShift), int64(first)<<f.pageShift)
+		buf = slices.Grow(buf[:0], to-from)
+		_, _ = file.ReadAt(buf[:to-from], int64(from))
 		_ = file.Close()
 	}
+	first := from >> f.pageShift
 	f.remember(first/groupPages, ^uint64(0)>>(groupPages-n)<<(first%groupPages))
+	return buf
+}
+
+// Prefetch starts to read n bytes of any file into the page cache, and does not wait for them. The file may be closed.
+func Prefetch(file *os.File, from, n int64) {
+	if raw, err := file.SyscallConn(); err == nil && n > 0 {
+		_ = raw.Control(func(fd uintptr) { adviseRangeNeeded(int(fd), from, n) })
+	}
 }

@@ -24,6 +24,11 @@ func residentPages(b []byte) (mask uint64) {
 
 func adviseRandom(b []byte) { _ = unix.Madvise(b, unix.MADV_RANDOM) }
 
+// adviseNeeded is harmless if b has been unmapped.
+func adviseNeeded(b []byte) { _ = unix.Madvise(b, unix.MADV_WILLNEED) }
+
+func adviseRangeNeeded(fd int, from, n int64) { _ = unix.Fadvise(fd, from, n, unix.FADV_WILLNEED) }
+
 func disableReadahead(file *os.File) { _ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_RANDOM) }
 
 func evict(path string, b []byte) {

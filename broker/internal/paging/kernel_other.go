@@ -4,7 +4,9 @@ package paging
 
 import "os"
 
-func residentPages([]byte) uint64 { return ^uint64(0) }
-func adviseRandom([]byte)         {}
-func disableReadahead(*os.File)   {}
-func evict(string, []byte)        {}
+func residentPages([]byte) uint64         { return ^uint64(0) }
+func adviseRandom([]byte)                 {}
+func adviseNeeded([]byte)                 {}
+func adviseRangeNeeded(int, int64, int64) {}
+func disableReadahead(*os.File)           {}
+func evict(string, []byte)                {}

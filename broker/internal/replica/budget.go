@@ -3,6 +3,8 @@ package replica
 import (
 	"runtime"
 	"time"
+
+	"github.com/pushd/pushd/broker/internal/paging"
 )
 
 const (
@@ -16,21 +18,47 @@ const (
 // Budget limits the bulk work of all replicas of a node. It bounds the disk's queue rather than a rate, so it needs no
 // setting for the speed of the disk.
 type Budget struct {
-	reads chan struct{} // holds a value per read from disk
-	steps chan struct{} // holds a value during a step of background work, and the rest after it
-	owed  time.Duration // rest that was too short for a timer; belongs to the step in progress
+	reads   chan struct{} // holds a value per read from disk
+	blocked chan struct{} // holds a value per read that is in a system call
+	rescans chan struct{} // holds a value while an index is rebuilt from its segment
+	steps   chan struct{} // holds a value during a step of background work, and the rest after it
+	owed    time.Duration // rest that was too short for a timer; belongs to the step in progress
 }
 
 // NewBudget returns the budget of one node.
-func NewBudget() *Budget {
-	return &Budget{reads: make(chan struct{}, max(minDiskReads, runtime.GOMAXPROCS(0)/2)), steps: make(chan struct{}, 1)}
+func NewBudget() *Budget { return budgetFor(runtime.GOMAXPROCS(0)) }
+
+func budgetFor(processors int) *Budget {
+	return &Budget{
+		reads:   make(chan struct{}, max(minDiskReads, processors/2)),
+		blocked: make(chan struct{}, max(1, processors-1)),
+		rescans: make(chan struct{}, 1),
+		steps:   make(chan struct{}, 1),
+	}
 }
 
-// read runs a read from disk in its turn. No lock of a replica may be held.
-func (b *Budget) read(f func()) {
+// read runs a read from disk in its turn. prefetch starts the same read without waiting for it. No lock of a replica
+// may be held.
+//
+// A system call of about a millisecond keeps its processor, because the runtime takes longer to notice it. If reads had
+// all processors, the network would be polled only every 10 ms. So they leave one free, and a read that has to wait for
+// a processor lets the disk work meanwhile.
+func (b *Budget) read(prefetch, f func()) {
 	b.reads <- struct{}{}
 	defer func() { <-b.reads }()
+	select {
+	case b.blocked <- struct{}{}:
+	default:
+		prefetch()
+		b.blocked <- struct{}{}
+	}
+	defer func() { <-b.blocked }()
 	f()
+}
+
+// loadPage reads a page of an index that a step has missed.
+func (b *Budget) loadPage(loader *paging.Loader, miss *paging.Miss) {
+	b.read(func() { loader.Prefetch(miss) }, func() { loader.Load(miss) })
 }
 
 // step runs a step of background work in its turn, and then rests for as long as it took. All such work thus takes at

@@ -30,6 +30,7 @@ const (
 const (
 	MaxReadBytes   = 1 << 20     // payload of one read, after which it ends
 	MaxReadEvents  = 1024        // of one answer to another node
+	prefetchBytes  = 32 << 10    // of a segment, which cost a disk no more than one page
 	maxLastLookups = 1024        // topics whose last N events are located under one lock
 	scanTopics     = 64          // topics that are looked at under one lock
 	scanRecords    = 16 << 10    // index entries that are looked at under one lock

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pushd/pushd/broker/internal/paging"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
@@ -14,6 +15,8 @@ import (
 
 // ErrGone says that the replica was removed from this node. Other nodes have its events.
 var ErrGone = errors.New("the replica was removed from this node")
+
+var errWrongIndex = errors.New("the index names another topic than the record")
 
 // Query asks a replica for the events after a position that a reader follows.
 type Query struct {
@@ -230,32 +233,42 @@ func (p *Replica) walkAll(after, upTo uint64, match func(*topics.Topic) bool, vi
 // load reads the records of a plan that are not in memory. If again is true, the plan is no longer valid: a segment was
 // closed in the meantime, or a damaged index was made again.
 func (p *Replica) load(plan *readPlan) (again bool, err error) {
-	for len(plan.files) > 0 && !again && err == nil {
-		p.budget.read(func() { again, err = p.loadSome(plan) })
+	for len(plan.files) > 0 && err == nil {
+		p.budget.read(plan.prefetch, func() { err = plan.loadSome() })
 	}
-	return again, err
+	switch {
+	case errors.Is(err, os.ErrClosed):
+		return true, nil
+	case errors.Is(err, errWrongIndex):
+		err = p.reindex(plan.files[0].span.Segment)
+		return err == nil, err
+	}
+	return false, err
+}
+
+// prefetch starts to read the next record of a plan, and those that may follow it in the file.
+func (plan *readPlan) prefetch() {
+	next := plan.files[0].span
+	paging.Prefetch(next.Segment.File, next.From, min(plan.bytes, prefetchBytes))
 }
 
 // loadSome is one turn of load. It removes the records that it has read from plan.files.
-func (p *Replica) loadSome(plan *readPlan) (again bool, err error) {
+func (plan *readPlan) loadSome() error {
 	for began := time.Now(); len(plan.files) > 0 && time.Since(began) < readTurn; plan.files = plan.files[1:] {
 		f := plan.files[0]
 		r, err := f.span.Read()
 		switch {
-		case errors.Is(err, os.ErrClosed):
-			return true, nil
 		case errors.Is(err, segment.ErrDamaged):
-			return false, &damagedError{f.span.Position, err}
+			return &damagedError{f.span.Position, err}
 		case err != nil:
-			return false, err
-		case r.Topic != f.topic: // the index is wrong
-			err = p.reindex(f.span.Segment)
-			return err == nil, err
+			return err
+		case r.Topic != f.topic:
+			return errWrongIndex
 		}
 		r.Epoch = max(r.Epoch, plan.epoch)
 		plan.Records[f.index] = r
 	}
-	return false, nil
+	return nil
 }
 
 // Cached reports whether the first record of the answer to a query is in memory, and so all after it. A query that needs

@@ -110,14 +110,27 @@ func (r *Repairs) scrubIndex(p *Replica, s *segment.Segment) (read int64) {
 	return s.IndexSize()
 }
 
-// reindex makes a sealed segment's index again from its records. Housekeeping then seals the segment again.
+// reindex makes a sealed segment's index again from its records. Housekeeping then seals the segment again. It holds
+// the whole segment in memory, so a node does that for one at a time, and once for all who have found the same fault.
 func (p *Replica) reindex(s *segment.Segment) error {
+	wrong := p.indexOf(s)
+	p.budget.rescans <- struct{}{}
+	defer func() { <-p.budget.rescans }()
+	if p.indexOf(s) != wrong {
+		return nil
+	}
 	x, err := s.Rescan(p.slotOf)
 	if err != nil {
 		return err
 	}
 	p.replaceIndex(s, x)
 	return nil
+}
+
+func (p *Replica) indexOf(s *segment.Segment) *segment.Index {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return s.Index
 }
 
 // repairIndexes rewrites the index files that have failed while they were read.

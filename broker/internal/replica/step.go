@@ -22,7 +22,7 @@ func (p *Replica) view(step func()) {
 		if miss == nil {
 			return
 		}
-		p.budget.read(func() { loader.Load(miss) })
+		p.budget.loadPage(&loader, miss)
 	}
 	p.viewWith(waitForDisk, step)
 }
@@ -69,7 +69,7 @@ func (p *Replica) inParts(pace pace, attempt func(runner) outcome) {
 		case o.miss != nil && pace == urgent:
 			loader.Load(o.miss)
 		case o.miss != nil:
-			p.budget.read(func() { loader.Load(o.miss) })
+			p.budget.loadPage(&loader, o.miss)
 		}
 		if misses++; o.miss == nil || o.removed {
 			misses = 0
