@@ -27,10 +27,7 @@ func (s *Source) event(c *claim, h http.Header, body []byte) protocol.Event {
 		e.ContentType = "application/octet-stream"
 	}
 	if id != "" {
-		if e.ID = s.Name + "/" + id; !valid(protocol.Event{ID: e.ID}) {
-			sum := sha256.Sum256([]byte(id))
-			e.ID = s.Name + "/" + hex.EncodeToString(sum[:])
-		}
+		e.ID = s.eventID(id)
 	}
 	if valid(protocol.Event{Type: kind}) {
 		e.Type = kind
@@ -44,6 +41,15 @@ func (s *Source) event(c *claim, h http.Header, body []byte) protocol.Event {
 		}
 	}
 	return e
+}
+
+// eventID returns the stored form of a provider's id. One that is too long or not printable is hashed.
+func (s *Source) eventID(id string) string {
+	if e := (protocol.Event{Topic: s.Topic, ID: s.Name + "/" + id}); wire.CheckEvent(&e, 0) == nil {
+		return e.ID
+	}
+	sum := sha256.Sum256([]byte(id))
+	return s.Name + "/" + hex.EncodeToString(sum[:])
 }
 
 // isRepeatedIn reports whether a header's values contain the request's credential. Gitea, for example, sends its

@@ -19,7 +19,8 @@ import (
 const sourceHeader = wire.CloudHeader + "source"
 
 // store publishes an event, unless a copy of it is retained.
-func (s *Service) store(ctx context.Context, to api.Publisher, from *Source, e protocol.Event) (protocol.Published, error) {
+func (s *Service) store(ctx context.Context, to api.Publisher, from *Source, original protocol.Event) (protocol.Published, error) {
+	e := original
 	for resends := 0; ; resends++ {
 		result := to.PublishBatch(ctx, []protocol.Publish{{Event: e}})[0]
 		if result.Err != nil || !result.Duplicate {
@@ -32,7 +33,7 @@ func (s *Service) store(ctx context.Context, to api.Publisher, from *Source, e p
 		if resends >= maxResends {
 			replaced = rand.Text()
 		}
-		e.Headers = withSource(e.Headers, "/v1/sources/"+from.Name+"?replaces="+replaced)
+		e = from.resendOf(original, replaced)
 	}
 }
 
@@ -47,10 +48,14 @@ func (s *Service) isRetained(ctx context.Context, topic string, original *protoc
 	return info.Epoch == original.Epoch && info.FirstOffset <= original.Offset, err
 }
 
-// withSource returns sorted headers with a source. If there is no room for it, it displaces the last of them.
-func withSource(headers []protocol.Header, source string) []protocol.Header {
-	headers = slices.DeleteFunc(slices.Clone(headers), func(h protocol.Header) bool { return h.Name == sourceHeader })
-	headers = append(headers[:min(len(headers), protocol.MaxHeaders-1)], protocol.Header{Name: sourceHeader, Value: source})
-	slices.SortFunc(headers, func(a, b protocol.Header) int { return strings.Compare(a.Name, b.Name) })
-	return headers
+// resendOf returns the copy of an event that replaces a removed one. If the event's headers leave no room for the source,
+// the id names the removed copy instead.
+func (s *Source) resendOf(original protocol.Event, replaced string) protocol.Event {
+	e, query := original, "?replaces="+replaced
+	e.Headers = append(slices.Clone(e.Headers), protocol.Header{Name: sourceHeader, Value: "/v1/sources/" + s.Name + query})
+	slices.SortFunc(e.Headers, func(a, b protocol.Header) int { return strings.Compare(a.Name, b.Name) })
+	if wire.CheckEvent(&protocol.Event{Topic: e.Topic, Headers: e.Headers}, 0) != nil {
+		e.Headers, e.ID = original.Headers, s.eventID(strings.TrimPrefix(e.ID, s.Name+"/")+query)
+	}
+	return e
 }

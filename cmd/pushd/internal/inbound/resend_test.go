@@ -2,6 +2,7 @@ package inbound
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -60,6 +61,34 @@ func TestAResendOfARemovedEventIsStoredOnce(t *testing.T) {
 			}
 		}
 		to.removed++
+	}
+}
+
+func TestAResendKeepsHeadersThatLeaveNoRoomForItsSource(t *testing.T) {
+	var many []protocol.Header
+	for i := range protocol.MaxHeaders {
+		many = append(many, protocol.Header{Name: fmt.Sprintf("x-%02d", i), Value: "v"})
+	}
+	large := []protocol.Header{{Name: "x", Value: strings.Repeat("v", protocol.MaxHeaderBytes-1)}}
+	for name, e := range map[string]protocol.Event{
+		"many":      {Topic: "in", ID: "shop/7", Headers: many},
+		"large":     {Topic: "in", ID: "shop/7", Headers: large},
+		"a long id": {Topic: "in", ID: "shop/" + strings.Repeat("7", protocol.MaxLabelBytes-len("shop/")), Headers: many},
+	} {
+		to := &topic{}
+		s := &Service{Topic: to.describe}
+		for copies := 1; copies <= 3; copies++ {
+			for _, duplicate := range []bool{false, true} {
+				if got, err := s.store(t.Context(), to, &Source{Name: "shop", Topic: "in"}, e); err != nil || got.Duplicate != duplicate || len(to.events) != copies {
+					t.Fatalf("%s, copy %d: got %+v, %v and %d events", name, copies, got, err, len(to.events))
+				}
+			}
+			stored := &to.events[copies-1]
+			if err := wire.CheckEvent(stored, 1000); err != nil || !slices.Equal(stored.Headers, e.Headers) {
+				t.Errorf("%s, copy %d: got other headers or an invalid event: %v", name, copies, err)
+			}
+			to.removed++
+		}
 	}
 }
 
