@@ -117,8 +117,11 @@ func (w *workers) pullFrom(node Consumers, limit int, wait time.Duration) (got w
 	return got
 }
 
+// pull lets the readers catch up first. After a rewind, a failover or a large publish they read in the background, and a
+// pull returns as soon as it has some events.
 func (w *workers) pull(limit int) wire.Pulled {
 	w.t.Helper()
+	synctest.Wait()
 	return w.pullFrom(w.edge, limit, 0)
 }
 

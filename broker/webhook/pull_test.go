@@ -34,6 +34,24 @@ func TestAWaitingPullCostsNothingAndWakesAtOnce(t *testing.T) {
 	})
 }
 
+func TestAPullWithoutAWaitFindsWhatItsReaderHasNotReadYet(t *testing.T) {
+	testWorkers(t, 1, inOrder, func(t *testing.T, w *workers) {
+		for round := range 20 {
+			w.publish(fmt.Sprint("a", round), "x")
+			w.publish(fmt.Sprint("b", round), "x")
+			got := receiptsOf(w.pullFrom(w.edge, 100, 0))
+			if len(got) != 2 {
+				t.Fatalf("round %d: got %d events right after their publish, want 2", round, len(got))
+			}
+			w.ack(got...)
+		}
+		w.replayJobs("earliest")
+		if got := w.pullFrom(w.edge, 100, 0); len(got.Events) == 0 {
+			t.Error("got no event right after a replay")
+		}
+	})
+}
+
 func TestWorkersOnAllNodesTakeTurns(t *testing.T) {
 	testWorkers(t, 1, protocol.ConsumerSpec{Lease: "1h"}, func(t *testing.T, w *workers) {
 		var wg sync.WaitGroup
@@ -167,7 +185,9 @@ func BenchmarkPullAndAck(b *testing.B) {
 				w := newWorkers(b, 1, protocol.ConsumerSpec{Lease: "1h"})
 				defer w.close()
 				w.publishMany("held", held)
-				w.leaseAll(func([]string) {})
+				for left := held; left > 0; {
+					left -= len(w.pullFrom(w.edge, 100, time.Second).Events)
+				}
 				b.ReportAllocs()
 				for b.Loop() {
 					w.publishMany("a", limit)

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -30,7 +29,6 @@ func TestAReplayKeepsWhatIsConfirmedWhileItRuns(t *testing.T) {
 		edge := w.nodes[1]
 		edge.first = func() {
 			edge.first = func() { // the partitions are written, and the catalog is not
-				synctest.Wait() // the rewound reader catches up in the background
 				leased = w.wantPull("a/1#1", "b/1#1")
 				w.ack(leased[0])
 			}
@@ -53,7 +51,6 @@ func TestAReplayWhoseNodeDiesKeepsWhatIsConfirmedAfterwards(t *testing.T) {
 				if _, err := w.broker.Consumer(t.Context(), q); err != nil {
 					t.Fatal(err)
 				}
-				synctest.Wait()
 			}
 			w.logs[0].refuse.Store(refused)
 			begin()
