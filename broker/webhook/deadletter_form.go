@@ -122,6 +122,11 @@ func (n *reader) messageID(stored *broker.Record) string {
 	if n.redelivery == nil {
 		return messageID(&stored.Event)
 	}
-	id, _, _ := strings.Cut(stored.ID, ".")
+	return messageIDOfLetter(stored)
+}
+
+// messageIDOfLetter returns the webhook-id of a dead letter's event.
+func messageIDOfLetter(letter *broker.Record) string {
+	id, _, _ := strings.Cut(letter.ID, ".")
 	return id
 }

@@ -15,7 +15,8 @@ import (
 
 // DeadLetters reads a page of a webhook's dead letters. Without a start, it begins with a gap for those that retention
 // has removed. An event that has failed again is listed once, by its oldest dead letter. Events whose topic is
-// not visible are omitted: the webhook may have had other topics or another owner.
+// not visible are omitted: the webhook may have had other topics or another owner. Those that a redelivery has covered
+// get the header pushd-dead-redelivery: pending, done, failed or unknown.
 func (r Registry) DeadLetters(ctx context.Context, id, after string, limit int, visible func(topic string) bool) (b broker.Batch, err error) {
 	w, err := r.find(ctx, id)
 	if err != nil {
@@ -38,6 +39,7 @@ func (r Registry) DeadLetters(ctx context.Context, id, after string, limit int, 
 		previous := deadNumber(item.Event, "previous") // one that is not earlier was erased
 		return !visible(deadHeader(item.Event, "topic")) || previous > removed && previous < item.Event.Offset
 	})
+	r.markRedelivered(ctx, w.ID, b.Items)
 	if after == "" && removed > 0 {
 		b.Items = slices.Insert(b.Items, 0, broker.Item{Gap: &protocol.Gap{Topic: info.Topic, Epoch: info.Epoch, From: 1, To: removed, Reason: protocol.GapExpired}})
 	}

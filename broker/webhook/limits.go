@@ -102,4 +102,6 @@ const (
 	redeliverTimeout = 10 * time.Second // for the leader of the dead letters to confirm a request
 	redeliveryAhead  = 128              // dead letters that are ready to be sent
 	maxRemembered    = 64 << 10         // webhook-ids that a redelivery sends only once
+	maxOwedLetters   = 1000             // dead letters that one listing reads to find the events that have failed again,
+	maxOwedBytes     = 16 << 20         // and their payloads
 )

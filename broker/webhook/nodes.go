@@ -19,6 +19,8 @@ type question struct {
 	Attempts *protocol.WebhookAttemptQuery `json:"list_attempts,omitempty"`
 	// Redeliver is the start of a redelivery, "" for the remaining dead letters; nil: none.
 	Redeliver *string `json:"redeliver,omitempty"`
+	// Letters has the webhook-ids of dead letters by position, and asks for reply.Letters.
+	Letters map[uint64]string `json:"letters,omitempty"`
 }
 
 // reply is what one node knows of a webhook.
@@ -41,6 +43,8 @@ type reply struct {
 
 	Redelivering bool `json:"redelivering,omitempty"` // the node has replicated the request
 
+	Letters map[uint64]string `json:"letters,omitempty"` // the state of each dead letter's redelivery, by position
+
 	silent bool // the node did not respond, and the other fields are zero
 }
 
@@ -62,6 +66,9 @@ func (d *Dispatcher) answer(q question) (r reply) {
 	}
 	if q.Redeliver != nil {
 		r.Redelivering = d.startRedelivery(q.ID, *q.Redeliver)
+	}
+	if len(q.Letters) > 0 {
+		r.Letters = d.redeliveryStates(q.ID, q.Letters)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
