@@ -195,15 +195,20 @@ func runFor(leased, aborted context.Context, c *cli.Context, d client.LeasedEven
 	ctx, cancel := context.WithCancel(leased)
 	defer cancel()
 	defer context.AfterFunc(aborted, cancel)()
+	stderr, err := relayStderr(c.App.ErrWriter)
+	if err != nil {
+		return err
+	}
 	words := c.Args().Tail()
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(d.Data), c.App.Writer, c.App.ErrWriter
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(d.Data), c.App.Writer, stderr.w
 	cmd.Env = slices.Concat(os.Environ(), eventEnvironment(d))
 	// In its own process group, the command does not get the terminal's Ctrl-C, and SIGTERM reaches its children.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = killDelay
 	delay, err := runWithDelayPipe(cmd)
+	cited := stderr.finish()
 	_, unstartable := errors.AsType[*fs.PathError](err)
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
@@ -213,7 +218,7 @@ func runFor(leased, aborted context.Context, c *cli.Context, d client.LeasedEven
 	case cmd.Process == nil && (unstartable || errors.Is(err, exec.ErrNotFound)):
 		return fmt.Errorf("%w: %w", errUnusable, err)
 	}
-	return withRetryDelay(fmt.Errorf("%s: %w", words[0], err), delay)
+	return withRetryDelay(commandFailure(words[0], err, cited), delay)
 }
 
 func eventEnvironment(d client.LeasedEvent) (env []string) {

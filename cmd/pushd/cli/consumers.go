@@ -19,6 +19,7 @@ func consumersCommand() *cli.Command {
 		noun: "consumer", argument: "NAME", missing: "name the consumer; 'pushctl consumers ls' lists them", print: printConsumer,
 		eraseDead: (*client.Admin).EraseConsumerDeadLetters, delete: (*client.Admin).DeleteConsumer, readDead: (*client.Admin).ConsumerDeadLetters,
 		replayAfter: (*client.Admin).ReplayConsumer, redeliverAfter: (*client.Admin).RedeliverConsumer,
+		get: (*client.Admin).Consumer, discarded: discardedWithConsumer,
 	}
 	info := consumers.command("info", "show one consumer and its oldest events", []cli.Flag{staleFlag()}, showConsumer)
 	info.Aliases = []string{"show"}
@@ -38,9 +39,18 @@ func consumersCommand() *cli.Command {
 				),
 				Action: withClient(anyNumber, addConsumer),
 			},
-			info, consumers.rm(), consumers.deadLetters(), consumers.replay(), consumers.redeliver(), consumers.eraseDeadLetters(),
+			info, consumers.rm("delete a consumer"),
+			consumers.deadLetters(), consumers.replay(), consumers.redeliver(), consumers.eraseDeadLetters(),
 		}, consumerEventCommands(consumers)...),
 	}
+}
+
+func discardedWithConsumer(v protocol.Consumer) string {
+	text := counted(v.Lag.Events, "unfinished event") + " and " + counted(v.DeadLetters, "dead letter")
+	if v.Lag.Events > 0 {
+		text += "; the events stay in their topics only as long as retention or another consumer keeps them"
+	}
+	return text
 }
 
 func listConsumerFlags() []cli.Flag {
@@ -80,7 +90,7 @@ func explainBacklog(c *cli.Context, cl *client.Client, selectors []string) {
 	}
 	var holding []string
 	for _, selector := range selectors {
-		if !strings.HasPrefix(selector, "*") {
+		if holdsEvents(selector) {
 			holding = append(holding, selector)
 			continue
 		}

@@ -59,6 +59,7 @@ func setPolicy(c *cli.Context, cl *client.Client, p *printer, pattern string) er
 	lost := policyChange{cl, pattern, all.Policies, after}.loss(c.Context)
 	if c.Bool("dry-run") {
 		_, _ = fmt.Fprintln(c.App.ErrWriter, "limits would be:", describeLimits(policy))
+		warnWithoutHolder(c, cl, policy)
 		return lost.preview(p)
 	}
 	if policy, err = cl.Admin().PutPolicy(c.Context, policy); err != nil {
@@ -67,6 +68,7 @@ func setPolicy(c *cli.Context, cl *client.Client, p *printer, pattern string) er
 	lost.report(c)
 	policy = retention.WithDefaults(policy)
 	warnOfResets(c, retention.WithDefaults(inForce), policy)
+	warnWithoutHolder(c, cl, policy)
 	return printPolicies(p, policy, []protocol.Policy{policy})
 }
 

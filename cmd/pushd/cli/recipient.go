@@ -22,7 +22,12 @@ type recipient[T any] struct {
 	delete, eraseDead           func(*client.Admin, context.Context, string) error
 	readDead                    func(*client.Admin, context.Context, string, string, int) (wire.Page, error)
 	replayAfter, redeliverAfter func(*client.Admin, context.Context, string, string) (T, error)
+
+	discarded func(T) string // what a deletion discards, after "with"
 }
+
+// maxLookTime limits the requests that only add a remark to a command's result.
+const maxLookTime = 3 * time.Second
 
 // command is a command about one recipient.
 func (r recipient[T]) command(name, usageText string, flags []cli.Flag, do func(*cli.Context, *client.Client, *printer, string) error) *cli.Command {
@@ -46,9 +51,20 @@ func (r recipient[T]) info() *cli.Command {
 	return command
 }
 
-func (r recipient[T]) rm() *cli.Command {
-	return r.command("rm", "delete a "+r.noun, nil, func(c *cli.Context, cl *client.Client, _ *printer, id string) error {
-		return r.delete(cl.Admin(), c.Context, id)
+func (r recipient[T]) rm(usageText string) *cli.Command {
+	return r.command("rm", usageText, nil, func(c *cli.Context, cl *client.Client, _ *printer, id string) error {
+		ctx, cancel := context.WithTimeout(c.Context, maxLookTime)
+		defer cancel()
+		before, uncounted := r.get(cl.Admin(), ctx, id)
+		if err := r.delete(cl.Admin(), c.Context, id); err != nil {
+			return err
+		}
+		if uncounted != nil {
+			warnf(c, "deleted %s %s, but could not count what that discards: %v", r.noun, id, uncounted)
+		} else {
+			_, _ = fmt.Fprintf(c.App.ErrWriter, "deleted %s %s with %s\n", r.noun, id, r.discarded(before))
+		}
+		return nil
 	})
 }
 
@@ -83,10 +99,22 @@ func (r recipient[T]) deadLetters() *cli.Command {
 		if !page.UpToDate {
 			reportMore(c, page.Cursor)
 		}
-		return list(p, page, page.Events, []string{"TIME", "TOPIC", "OFFSET", "REASON", "ERROR"}, func(e wire.Envelope) []string {
-			h := e.Headers
-			return []string{e.Time.Format(time.RFC3339), h["pushd-dead-topic"], h["pushd-dead-offset"], h["pushd-dead-reason"], orDash(h["pushd-dead-error"])}
-		})
+		return printDeadLetters(p, page)
+	})
+}
+
+// printDeadLetters adds the column REDELIVERY only on a terminal, because scripts parse the columns.
+func printDeadLetters(p *printer, page wire.Page) error {
+	_, onTerminal := p.out.(*terminal)
+	row := func(at, topic, offset, redelivery, reason, failure string) []string {
+		if onTerminal {
+			return []string{at, topic, offset, redelivery, reason, failure}
+		}
+		return []string{at, topic, offset, reason, failure}
+	}
+	return list(p, page, page.Events, row("TIME", "TOPIC", "OFFSET", "REDELIVERY", "REASON", "ERROR"), func(e wire.Envelope) []string {
+		h := e.Headers
+		return row(e.Time.Format(time.RFC3339), h["pushd-dead-topic"], h["pushd-dead-offset"], orDash(h["pushd-dead-redelivery"]), h["pushd-dead-reason"], orDash(h["pushd-dead-error"]))
 	})
 }
 

@@ -16,6 +16,7 @@ func webhooksCommand() *cli.Command {
 		noun: "webhook", argument: "ID", missing: "name the webhook by its id, such as wh_…; 'pushctl webhooks ls' lists them", print: printWebhook,
 		get: (*client.Admin).Webhook, delete: (*client.Admin).DeleteWebhook, readDead: (*client.Admin).WebhookDeadLetters,
 		replayAfter: (*client.Admin).ReplayWebhook, redeliverAfter: (*client.Admin).RedeliverWebhook, eraseDead: (*client.Admin).EraseWebhookDeadLetters,
+		discarded: func(w protocol.Webhook) string { return counted(w.Lag.Events, "undelivered event") },
 	}
 	return &cli.Command{
 		Name: "webhooks", Usage: "send events to HTTP endpoints: register, watch and control them",
@@ -35,7 +36,7 @@ func webhooksCommand() *cli.Command {
 				&cli.StringFlag{Name: "url", Usage: "send to `URL`"},
 				&cli.StringSliceFlag{Name: "topic", Usage: "`TOPIC` or pattern; repeatable or comma-separated"},
 			), updateWebhook),
-			hooks.rm(),
+			hooks.rm("delete a webhook"),
 			hooks.command("pause", "pause deliveries; events wait", nil, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
 				w, err := cl.Admin().PauseWebhook(c.Context, id)
 				return printWebhook(p, w, err)
