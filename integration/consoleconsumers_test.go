@@ -53,6 +53,8 @@ func (u *consoleUser) usesConsumers() {
 	u.presses(jobs)
 	u.shows("h1", jobs)
 	u.visits("consumers/mail", "Dead letters 1 in")
+	u.sees("no worker acknowledged the event pending")
+	u.cancels("Delete…", "1 dead letter will be erased.")
 	u.cancels("Erase…")
 	u.presses("Erase…")
 	u.presses("Erase dead letters", "Dead letters erased.", "Dead letters 0 in")

@@ -39,6 +39,23 @@ func (u *consoleUser) diagnoses() {
 			u.t.Errorf("%s: got %q, want %q", findings, got, want)
 		}
 	}
+	u.warnsOnce()
+}
+
+// warnsOnce checks that the overview repeats neither a finding nor a warning that several nodes have.
+func (u *consoleUser) warnsOnce() {
+	u.t.Helper()
+	const warnings = `["idle", "node a: consumer c: hung", "node a: unsafe", "node b: consumer c: full", "node b: consumer d: hung", "node b: unsafe", "node b: 1 more consumers need attention: ls"]`
+	for behind, want := range map[string]string{
+		`[]`:                             "idle|node a: consumer c: hung|nodes a, b: unsafe|node b: consumer c: full|node b: consumer d: hung|node b: 1 more consumers need attention: ls",
+		`["c"]`:                          "idle|nodes a, b: unsafe|node b: consumer d: hung|node b: 1 more consumers need attention: ls",
+		`["c", "d", "e", "f", "g", "h"]`: "idle|nodes a, b: unsafe",
+	} {
+		consumers := `[{name: "d"}, ...` + behind + `.map((name) => ({name, state_reason: "hung"}))]`
+		if got := u.run(`import("./health.js").then((m) => m.otherWarnings(` + warnings + `, ` + consumers + `).join("|"))`); got != want {
+			u.t.Errorf("with findings for %s: got %q, want %q", behind, got, want)
+		}
+	}
 }
 
 // wantFit checks that neither the page nor a table scrolls sideways.

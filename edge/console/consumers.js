@@ -42,12 +42,12 @@ async function showConsumer(box, name, signal) {
     ["Event", "Published", "Attempts", "Worker", until, "Last error", ""], unfinished, action);
   const lists = await Promise.all([
     events("Leased", "Lease ends"), events("Retrying", "Next attempt", button("Retry all", () => retry({}))), events("Ready", ""),
-    section("Dead letters", api(`${path}/dead-letters?limit=${ROWS}`, { signal }), ["Event", "Dead-lettered", "Reason", "Error"], deadLetter, eraseButton(path)),
+    section("Dead letters", api(`${path}/dead-letters?limit=${ROWS}`, { signal }), ["Event", "Dead-lettered", "Reason", "Error", "Redelivery"], deadLetter, eraseButton(path)),
   ]);
   put(box,
     facts([["State", state(c)], ["Topics", c.topics.join(", ")], ["Event types", c.types?.join(", ")], ["Ordering", c.ordering], ["Lease", duration(c.lease_ms)], ["Maximum attempts", number(c.max_attempts)],
       ["Created", when(c.created)], ["Backlog", backlog(c)], ["Leased", number(c.leased)], ["Dead letters", [number(c.dead_letters), " in ", topicLink("$consumer.dead." + name)]]]),
-    h("p.actions", {}, repeatButtons(post), deleteButton("consumer", path, c.lag, `The workers of ${name} stop receiving events.`)), ...lists);
+    h("p.actions", {}, repeatButtons(post), deleteButton("consumer", path, c.lag, `The workers of ${name} stop receiving events.${c.dead_letters ? ` ${count(c.dead_letters, "dead letter")} will be erased.` : ""}`)), ...lists);
 }
 
 /**
@@ -71,7 +71,7 @@ const eventName = (topic, offset) => `${topic}\u00a0#${offset}`;
 const progress = (e) => [h("a", { href: `#/topics/${encodeURIComponent(e.topic)}?event=${e.offset}` }, eventName(e.topic, e.offset)), when(e.time), number(e.attempts), e.worker];
 
 /** @param {{time: string, headers: Record<string, string>}} letter */
-const deadLetter = ({ time, headers }) => [eventName(headers["pushd-dead-topic"], headers["pushd-dead-offset"]), when(time), headers["pushd-dead-reason"], headers["pushd-dead-error"]];
+const deadLetter = ({ time, headers }) => [eventName(headers["pushd-dead-topic"], headers["pushd-dead-offset"]), when(time), headers["pushd-dead-reason"], headers["pushd-dead-error"], headers["pushd-dead-redelivery"]];
 
 /** @param {string} path */
 const eraseButton = (path) => button("Erase…", async () => {

@@ -88,6 +88,22 @@ export function consumerFindings(consumers) {
 }
 
 /**
+ * Returns the cluster's warnings that no finding covers. One that several nodes have is listed once.
+ * @param {string[]} warnings @param {Consumer[]} consumers @returns {string[]}
+ */
+export function otherWarnings(warnings, consumers) {
+  const behind = consumers.filter((c) => c.state_reason).map((c) => c.name);
+  /** @type {Map<string, string[]>} */
+  const nodesOf = new Map();
+  for (const warning of warnings) {
+    const [, node, text = warning] = /^node (\S+): (.*)$/s.exec(warning) ?? [];
+    const covered = behind.includes(/^consumer (\S+): /.exec(text)?.[1] ?? "") || /^\d+ more consumers /.test(text) && behind.length > MAX_WEBHOOK_FINDINGS;
+    if (!covered) nodesOf.set(text, [...nodesOf.get(text) ?? [], ...node ? [node] : []]);
+  }
+  return [...nodesOf].map(([text, nodes]) => (nodes.length ? `${nodes.length > 1 ? "nodes" : "node"} ${nodes.join(", ")}: ${text}` : text));
+}
+
+/**
  * Compares each node's peak client memory with its budget. A node sheds clients within seconds, so the last sample alone would hide the pressure.
  * @param {{nodes: NodeStats[], missing?: string[]}} stats the last minute @returns {{findings: Finding[], note: string}}
  */

@@ -1,5 +1,5 @@
 // Overview: whether the cluster is well, what it does, and where its partitions are.
-import { STATUS_MS, budgetReport, bySeverity, clusterFindings, consumerFindings, isBehind, memoryReport, webhookFindings } from "./health.js";
+import { STATUS_MS, budgetReport, bySeverity, clusterFindings, consumerFindings, isBehind, memoryReport, otherWarnings, webhookFindings } from "./health.js";
 import { api, badge, client, count, h, number, put, repeat, withToken } from "./page.js";
 import { plot } from "./plot.js";
 import { scan } from "./scan.js";
@@ -18,7 +18,7 @@ const CHECKS = {
   },
   async Consumers(signal) {
     const { items, next } = await scan("consumers", new URLSearchParams(), Boolean, Infinity, signal);
-    return { findings: consumerFindings(items), note: next && `Only the first ${number(items.length)} consumers were checked.` };
+    return { findings: consumerFindings(items), consumers: items, note: next && `Only the first ${number(items.length)} consumers were checked.` };
   },
   async "Client memory"(signal) {
     return budgetReport(await api("/v1/stats?since=1m", { signal }));
@@ -40,7 +40,8 @@ function summary(status, reports) {
   const findings = [...clusterFindings(status), ...reports.flatMap((r) => r.findings ?? [])].sort(bySeverity);
   const size = `${count(status.nodes.filter((n) => n.state !== "left").length, "node")}, ${count(status.partitions.length, "partition")} with ${count(Math.min(...status.partitions.map((p) => p.replicas.length)), "replica")} each.`;
   const clear = reports.every((r) => r.findings) ? h("p.health.good", {}, `Healthy. ${size}`) : h("p.health.off", {}, `Nodes and partitions are healthy. ${size}`);
-  return [...(findings.length ? findings.map(findingCard) : [clear]), ...(status.health?.warnings ?? []).map((text) => h("p.quiet", {}, `Warning: ${text}`))];
+  const warnings = otherWarnings(status.health?.warnings ?? [], reports.flatMap((r) => r.consumers ?? []));
+  return [...(findings.length ? findings.map(findingCard) : [clear]), ...warnings.map((text) => h("p.quiet", {}, `Warning: ${text}`))];
 }
 
 /** One square for each partition of which the node has a replica. */

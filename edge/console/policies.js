@@ -55,7 +55,7 @@ export async function editPolicy(pattern) {
       { name: "presence", label: "Presence", options: [["", current ? `unchanged (${current.presence || DEFAULTS.presence})` : "unchanged"], "on", "off", "log"] },
       {
         name: "when_full", label: "When full", options: [["", current ? `unchanged (${current.when_full || DEFAULTS.when_full})` : "unchanged"], "drop", "reject"],
-        hint: "At a count or size set here, drop removes events that a consumer has not finished. Reject keeps them and refuses publishes.",
+        hint: "At a count or size set here, drop removes events that a consumer has not finished. Reject keeps them and refuses publishes. A topic without a consumer always drops.",
       },
     ],
     run: (/** @type {Record<string, string>} */ values) => savePolicy(pattern || values.pattern.trim(), values),
