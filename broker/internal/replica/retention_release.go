@@ -44,7 +44,7 @@ func (p *Replica) advanceReleases() (more bool) {
 	r := p.releases[0]
 	indexed := &segment.Topic{Name: r.topic, Slot: p.topics.SlotOf(r.topic)}
 	for ; len(r.segments) > 0 && r.segments[0].First <= r.upTo; r.segments = r.segments[1:] {
-		// A compacted segment was counted anew. So will be those of a topic that a split has moved.
+		// A compacted segment was recounted. So will be those of a topic that a split has moved.
 		if s := r.segments[0]; p.hasSegment(s) && indexed.Slot != segment.NoSlot {
 			s.Each(indexed, r.after, func(i int) bool {
 				w := s.Span(i)
@@ -61,7 +61,7 @@ func (p *Replica) advanceReleases() (more bool) {
 	return len(p.releases) > 0
 }
 
-// dropReleases takes a segment that was counted anew out of the releases. p.mu is held for writing.
+// dropReleases takes a segment that was recounted out of the releases. p.mu is held for writing.
 func (p *Replica) dropReleases(s *segment.Segment) {
 	for _, r := range p.releases {
 		if i := slices.Index(r.segments, s); i >= 0 {
