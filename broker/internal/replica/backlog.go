@@ -81,12 +81,18 @@ func (p *Replica) Rooms(entry []byte, inFlight int) (rooms []command.Room) {
 	added := map[string]*size{}
 	command.EachTopic(entry, func(topic []byte, bytes int) {
 		s := added[string(topic)]
+		if s == nil && !holders.covers(string(topic)) {
+			return
+		}
 		if s == nil {
 			s = &size{events: uint64(inFlight)}
 			added[string(topic)] = s
 		}
 		*s = s.plus(size{1, uint64(bytes) + maxRecordOverhead})
 	})
+	if len(added) == 0 {
+		return nil
+	}
 	p.viewAtOnce(func() {
 		rooms = rooms[:0]
 		for topic, more := range added {
