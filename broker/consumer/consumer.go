@@ -135,16 +135,8 @@ func appendOpenEvent(dst []byte, o *OpenEvent, last uint64) []byte {
 
 // ReadState reads the binary form, and applies the patches that follow it. b must contain nothing else.
 func ReadState(b []byte) (s State, err error) {
-	r := wire.NewBinaryReader(b)
-	s, err = readState(r)
-	versions := s.Open
-	for err == nil && len(r.Rest()) > 0 {
-		if r.Byte() != sectionPatch {
-			return s, wire.ErrBinary
-		}
-		s, err = readState(r)
-		versions = append(versions, s.Open...)
-	}
+	var versions []OpenEvent
+	s, err = readPatched(wire.NewBinaryReader(b), func(o OpenEvent) { versions = append(versions, o) })
 	slices.SortStableFunc(versions, func(a, b OpenEvent) int { return cmp.Compare(a.Position, b.Position) })
 	s.Open = versions[:0]
 	for i, o := range versions {
@@ -158,7 +150,25 @@ func ReadState(b []byte) (s State, err error) {
 	return s, err
 }
 
-func readState(r *wire.BinaryReader) (s State, err error) {
+// isState reports whether [ReadState] accepts b. Every replica checks every change, so it keeps no open event.
+func isState(b []byte) bool {
+	_, err := readPatched(wire.NewSharedReader(b), func(OpenEvent) {})
+	return err == nil
+}
+
+// readPatched reads a state and its patches. It passes their open events to visit, and returns the rest of the last one.
+func readPatched(r *wire.BinaryReader, visit func(OpenEvent)) (s State, err error) {
+	s, err = readState(r, visit)
+	for err == nil && len(r.Rest()) > 0 {
+		if r.Byte() != sectionPatch {
+			return s, wire.ErrBinary
+		}
+		s, err = readState(r, visit)
+	}
+	return s, err
+}
+
+func readState(r *wire.BinaryReader, visit func(OpenEvent)) (s State, err error) {
 	s.Floor, s.Until, s.Hold, s.Failing = r.Uvarint(), r.Uvarint(), int64(r.Uvarint()), int64(r.Uvarint())
 	last := uint64(0)
 	for range r.Count(MaxOpenEvents+ReservedOpenEvents, 2) {
@@ -175,7 +185,7 @@ func readState(r *wire.BinaryReader) (s State, err error) {
 			tries := r.Uvarint()
 			o.Tries, o.Backoff = max(o.Attempts, tries>>statusBits), tries%(1<<statusBits) == statusBackoff
 		}
-		s.Open = append(s.Open, o)
+		visit(o)
 		last = o.Position
 	}
 	if rest := r.Rest(); len(rest) > 0 && rest[0] == sectionGaps {
@@ -239,7 +249,7 @@ type Set map[string]*Entry
 func (cs Set) Apply(changes []Change, now int64) (refused error) {
 	for _, change := range changes {
 		c := cs[change.ID]
-		if _, err := ReadState(change.State); err != nil && change.Kind != Delete {
+		if change.Kind != Delete && !isState(change.State) {
 			continue // no node could decode the state
 		}
 		switch {

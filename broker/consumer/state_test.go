@@ -26,11 +26,25 @@ func TestAConsumersStateComesBackAsItWas(t *testing.T) {
 	}
 }
 
+func TestApplyingAStateAllocatesNothingPerOpenEvent(t *testing.T) {
+	s := State{Floor: 1000}
+	for position := range s.Floor {
+		s.Open = append(s.Open, OpenEvent{Position: position + 1, Topic: "orders.eu"})
+	}
+	set, changes := Set{"c": {Epoch: 1}}, []Change{{Kind: Progress, ID: "c", Epoch: 1, State: AppendState(nil, &s)}}
+	if allocs := testing.AllocsPerRun(10, func() { _ = set.Apply(changes, 0) }); allocs > 2 || len(set["c"].State) == 0 {
+		t.Errorf("got %v allocations and %d stored bytes, want at most 2 and the state", allocs, len(set["c"].State))
+	}
+}
+
 func FuzzReadConsumerState(f *testing.F) {
 	f.Add(AppendState(nil, &exampleState))
 	f.Add([]byte{1, 0, 0, 0, 1, 0, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := ReadState(b)
+		if isState(b) != (err == nil) {
+			t.Errorf("%x: the check disagrees with the reader, which returns %v", b, err)
+		}
 		if err != nil {
 			return
 		}

@@ -74,7 +74,9 @@ func (r *Reader) Unsaved() { r.touched = nil }
 // stateOf returns a state that lists only some events.
 func (r *Reader) stateOf(positions iter.Seq[uint64]) consumer.State {
 	s, marksBackoffs := consumer.State{Floor: r.ReadUpTo()}, r.Leasing && r.Owner.Settings().Holds
-	for _, position := range slices.Sorted(positions) {
+	sorted := slices.Sorted(positions)
+	s.Open = slices.Grow(s.Open, len(sorted))
+	for _, position := range sorted {
 		o := consumer.OpenEvent{Position: position, Finished: true}
 		if it := r.Open[position]; it != nil {
 			o = consumer.OpenEvent{Position: position, Attempts: uint64(it.Attempts), Tries: uint64(it.Tries)}
