@@ -221,6 +221,20 @@ func (b *Broker) RecordAt(partition uint16, position uint64) (*Record, error) {
 	return r, err
 }
 
+// RecordsAt is [Broker.RecordAt] for the first of some positions: about a megabyte of events, and at least one. An error
+// is about the first position.
+func (b *Broker) RecordsAt(partition uint16, positions []uint64) ([]*Record, error) {
+	list, err := b.ensureReplica(partition).RecordsAt(positions)
+	if err == nil || len(positions) == 0 {
+		return list, err
+	}
+	first, err := b.RecordAt(partition, positions[0])
+	if err != nil {
+		return nil, err
+	}
+	return []*Record{first}, nil
+}
+
 // Newest reads a topic's last event from the replica on this node, nil if none is retained.
 func (b *Broker) Newest(partition uint16, topic string) (*Record, error) {
 	position, ok := b.ensureReplica(partition).NewestOf(topic)

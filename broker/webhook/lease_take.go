@@ -157,11 +157,18 @@ type fetched struct {
 
 // read reads events until the response is full.
 func (t *taking) read(n *reader, items []*item) (list []fetched, err error) {
-	for wanted := t.call.Limit - len(t.granted); wanted > 0 && len(list) < len(items); {
-		var c fetched
-		if c.record, err = t.d.broker.RecordAt(n.lead.partition, items[len(list)].Position); err != nil {
-			return list, err
+	list, positions := make([]fetched, 0, len(items)), make([]uint64, len(items))
+	for i, it := range items {
+		positions[i] = it.Position
+	}
+	var records []*broker.Record // of the next items
+	for wanted := t.call.Limit - len(t.granted); wanted > 0 && len(list) < len(items); records = records[1:] {
+		if len(records) == 0 {
+			if records, err = t.d.broker.RecordsAt(n.lead.partition, positions[len(list):min(len(list)+wanted, len(items))]); err != nil {
+				return list, err
+			}
 		}
+		c := fetched{record: records[0]}
 		if c.record == nil {
 			list = append(list, c)
 			continue

@@ -78,19 +78,11 @@ func (p *Replica) NewestOf(name string) (position uint64, ok bool) {
 
 // RecordAt reads one event, nil if it is not retained.
 func (p *Replica) RecordAt(position uint64) (*segment.Record, error) {
-	got, err := p.readPlanned(func() readPlan {
-		plan := readPlan{epoch: p.lostQuorum}
-		if s, i, ok := p.findRecord(position); ok {
-			if t := p.topics.Of(s.Index, i); t != nil && t.Retains(position) {
-				p.addRecord(&plan, 1, s, i, t)
-			}
-		}
-		return plan
-	})
-	if err != nil || len(got.Records) == 0 {
+	list, err := p.RecordsAt([]uint64{position})
+	if err != nil {
 		return nil, err
 	}
-	return got.Records[0], nil
+	return list[0], nil
 }
 
 // Lag returns how many retained events a consumer has not finished, and the time of the oldest.
