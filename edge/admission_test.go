@@ -119,3 +119,41 @@ func TestATokenWaitsForATurnUnlessItsClientLeaves(t *testing.T) {
 		poll().answer().want(200)
 	})
 }
+
+func TestATLSListenerSlowsDownOnlyWhileTheGateIsCrowded(t *testing.T) {
+	certificate, _ := loadCertificate(t)
+	hello := clientHello(t)
+	synctest.Test(t, func(t *testing.T) {
+		s, l := New(Options{Broker: noBroker{}, noEpoll: true, loops: 2}), newPipes()
+		serveListener(t, s, l, ListenerOptions{TLS: certificate.TLS()})
+		var clients []net.Conn
+		connect := func(n int) time.Duration {
+			began := time.Now()
+			for range n {
+				c, _ := l.dial(t.Context(), "", "")
+				clients = append(clients, c)
+				_, _ = io.WriteString(c, hello)
+				synctest.Wait()
+			}
+			return time.Since(began)
+		}
+		const pauses = 10
+		defer takeTurn(t, s)()
+		if took := connect(pauses * crowdedAccepts); took != 0 {
+			t.Errorf("with few waiting: accepting took %v, want no pause", took)
+		}
+		if connect(50); !s.gate.Crowded() {
+			t.Error("the gate is not crowded")
+		}
+		if took := connect(pauses*crowdedAccepts + 1); took < pauses*crowdedPause || took > (pauses+1)*crowdedPause {
+			t.Errorf("with many waiting: accepting took %v, want %d pauses of %v", took, pauses, crowdedPause)
+		}
+		time.Sleep(admission.MaxWait + time.Second)
+		if took := connect(pauses * crowdedAccepts); took != 0 {
+			t.Errorf("after they were refused: accepting took %v, want no pause", took)
+		}
+		for _, c := range clients {
+			_ = c.Close()
+		}
+	})
+}

@@ -31,16 +31,19 @@ func (coveringPolicy) List(context.Context) ([]protocol.Policy, error) {
 
 func newPusherSite(t *testing.T, change ...func(*Options)) (*site, *pusher.Service) {
 	var service *pusher.Service
-	c := &catalog.Catalog{}
-	s := newSite(t, append(change, func(o *Options) {
-		service = pusher.New(pusher.Options{
-			Broker: o.Broker.(*broker.Broker), Presence: o.Presence, Policies: coveringPolicy{},
-			Catalog: func() *catalog.Catalog { return c }, Log: slog.New(slog.DiscardHandler),
-		})
-		service.SetApps([]pusher.App{pusherApp})
-		o.Sockets, o.Routes = service.Sockets(), service.Routes
-	})...)
+	s := newSite(t, append(change, func(o *Options) { service = addPusher(o) })...)
 	return s, service
+}
+
+func addPusher(o *Options) *pusher.Service {
+	c := &catalog.Catalog{}
+	service := pusher.New(pusher.Options{
+		Broker: o.Broker.(*broker.Broker), Presence: o.Presence, Policies: coveringPolicy{},
+		Catalog: func() *catalog.Catalog { return c }, Log: slog.New(slog.DiscardHandler),
+	})
+	service.SetApps([]pusher.App{pusherApp})
+	o.Sockets, o.Routes = service.Sockets(), service.Routes
+	return service
 }
 
 func pusherSignature(message string) string {

@@ -3,6 +3,7 @@ package edge
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -13,9 +14,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gobwas/ws"
+
 	"github.com/pushd/pushd/edge/api"
+	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/edge/internal/admission"
+	"github.com/pushd/pushd/edge/schedule"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
 )
 
 // pipes is a listener for tests in fake time.
@@ -168,5 +174,68 @@ func TestTheOldestUnfinishedHeadIsDropped(t *testing.T) {
 		synctest.Wait()
 		s.loops.Memory.Unverified.Hold(func() { t.Error("the newest holder was dropped") }).Resize(minClientMemory)
 		oldest.answer().wantProblem(protocol.Overloaded)
+	})
+}
+
+// pipeToGuarded connects, in fake time, to a server with tokens, a public topic and a Pusher app.
+func pipeToGuarded(t *testing.T) *raw {
+	s := newSiteWith(t, func(_ testing.TB, s *Server) *site { return &site{Server: s} }, func(o *Options) {
+		o.Auth, o.noEpoll = openTestAuth(t, auth.Options{Public: "live=sub"}, testSecret, ""), true
+		addPusher(o)
+	})
+	conn := pipeInto(t, s.Server)
+	return &raw{t, conn, bufio.NewReader(conn)}
+}
+
+func TestOnlyASocketWithoutACredentialHasTheShortDeadline(t *testing.T) {
+	for _, name := range []string{"guest", "Pusher", "token"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := pipeToGuarded(t)
+				r.ask(map[string]string{
+					"guest":  upgradeTo("/v1/events"),
+					"Pusher": strings.Replace(upgradeTo("/app/key?protocol=7"), "Sec-WebSocket-Protocol: pushd.v1.json\r\n", "", 1),
+					"token":  getAt("/v1/events", "Authorization: Bearer "+token(t, ann(mayAll))+"\r\n", strings.TrimSuffix(upgradeHeaders, "\r\n")),
+				}[name], http.StatusSwitchingProtocols)
+				c, began := r.socket(), time.Now()
+				trickled := trickle(r.conn, masked(ws.NewTextFrame([]byte(`{"id":1,"ping":{}}`))), 15)
+				defer func() { <-trickled }()
+				if name == "token" {
+					if p := c.push(); p.ID == nil || *p.ID != 1 {
+						t.Errorf("got %+v, want the reply", p)
+					}
+					return
+				}
+				reason := c.wantClose(map[string]wire.CloseCode{"guest": wire.CloseTooSlow, "Pusher": 4100}[name])
+				if took := time.Since(began); took < admission.InputTimeout || took > admission.InputTimeout+2*schedule.TickLength {
+					t.Errorf("got the close %q after %v, want it after %v", reason, took, admission.InputTimeout)
+				}
+			})
+		})
+	}
+}
+
+// trickle sends the first bytes of a text at one per second, and then the rest. It closes the channel afterwards.
+func trickle(conn net.Conn, text string, slowBytes int) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for i := range slowBytes {
+			_, _ = io.WriteString(conn, text[i:i+1]) // the server may have closed the connection
+			time.Sleep(time.Second)
+		}
+		_, _ = io.WriteString(conn, text[slowBytes:])
+	}()
+	return done
+}
+
+func TestASignedPusherRequestHasNoShortDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		body := `{"name":"e","channel":"c","data":"x"}` + strings.Repeat(" ", 100_000) // too large to be read before the handler runs
+		r := pipeToGuarded(t)
+		r.write(fmt.Sprintf("POST %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n", signedTarget("events", body), len(body)))
+		trickled := trickle(r.conn, body, 15)
+		defer func() { <-trickled }()
+		r.answer().want(http.StatusOK)
 	})
 }
