@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"regexp"
 	"runtime"
+	"slices"
 	"testing"
 	"unsafe"
 
@@ -14,6 +15,41 @@ import (
 
 // baselineBinary is another build of pushd, which is measured beside this one; "" means none.
 var baselineBinary = os.Getenv("PUSHD_BASELINE")
+
+const (
+	pushdName      = "pushd"
+	baselinePrefix = "baseline " // of a column's name; see [table.add]
+)
+
+// build is a pushd binary that is measured.
+type build struct{ prefix, binary string }
+
+func (v build) name() string { return v.prefix + pushdName }
+
+// builds returns this build, and then the baseline if there is one.
+func builds() []build {
+	if baselineBinary == "" {
+		return []build{{"", pushdBinary}}
+	}
+	return []build{{"", pushdBinary}, {baselinePrefix, baselineBinary}}
+}
+
+// perBuild returns a contestant for each build.
+func perBuild[T any](contestant func(build) T) (list []T) {
+	for _, v := range builds() {
+		list = append(list, contestant(v))
+	}
+	return list
+}
+
+// inTurn returns a round's order of contestants that begin with those of perBuild. Neither build is always first.
+func inTurn[T any](round int, contestants []T) []T {
+	order := slices.Clone(contestants)
+	if baselineBinary != "" && round%2 == 1 {
+		order[0], order[1] = order[1], order[0]
+	}
+	return order
+}
 
 // requireBaseline skips a benchmark that has no other build to compare with.
 func requireBaseline(b *testing.B) string {
@@ -37,7 +73,7 @@ func versionOf(b *testing.B, binary string) string {
 }
 
 // denyIOUring makes io_uring unavailable to this process and its children, as Docker's default seccomp profile does.
-// pushd 0.5.0 then writes its log as other releases do. Both builds pay for the filter.
+// pushd 0.5.0 then writes its log as other releases do. All servers pay for the filter.
 func denyIOUring() error {
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the system call

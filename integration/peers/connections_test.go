@@ -8,8 +8,8 @@ func BenchmarkConnections(b *testing.B) {
 	divide(b)
 	memory, cpu := newTable("memory", "KiB of memory per idle connection"), newTable("connect", "µs of CPU per connection")
 	peers, overTLS := allPeers(b), peersOverTLS(b)
-	for range rounds(b) {
-		for _, p := range peers {
+	for round := range rounds(b) {
+		for _, p := range inTurn(round, peers) {
 			s := p.start(b)
 			idle := measureIdle(b, s, oneTopic)
 			memory.add("WebSocket, all on one topic", p.name, idle.kib)
@@ -22,7 +22,7 @@ func BenchmarkConnections(b *testing.B) {
 			memory.add("WebSocket, each on its own topic", p.name, measureIdle(b, s, ownTopic).kib)
 			s.end()
 		}
-		for _, p := range overTLS {
+		for _, p := range inTurn(round, overTLS) {
 			idle := measureIdleOverTLS(b, p)
 			memory.add("WebSocket over TLS 1.3", p.name, idle.kib)
 			cpu.add("connect over TLS 1.3", p.name, idle.cpu)

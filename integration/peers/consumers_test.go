@@ -31,8 +31,8 @@ func BenchmarkConsumersRate(b *testing.B) {
 	for _, q := range queues {
 		q.fill(b, load)
 	}
-	for range rounds(b) {
-		for _, q := range queues {
+	for round := range rounds(b) {
+		for _, q := range inTurn(round, queues) {
 			perSecond, _ := q.drain(b, load)
 			rate.add("8 workers, batches of 100", q.name, perSecond)
 		}
@@ -101,12 +101,12 @@ func BenchmarkConsumersLatency(b *testing.B) {
 		latency.add("from its acknowledgement, p99", name, max(0.01, fromAck.percentile(99))) // the event can come first
 	}
 	for round := range rounds(b) {
-		for i, q := range queues {
+		for _, q := range inTurn(round, queues) {
 			name, topic := fmt.Sprint("latency", round), 2*round*partitions
 			must(b, q.create(name, benchTopic(topic), false))
 			measure(q, q.name, topic, q.openAll(b, name, len(q.addrs)))
-			if must(b, q.remove(name)); i == 0 {
-				measure(q, polled, topic+partitions, q.longPolls(topic+partitions))
+			if must(b, q.remove(name)); q.build != nil {
+				measure(q, q.build.prefix+polled, topic+partitions, q.longPolls(topic+partitions))
 			}
 		}
 	}
@@ -158,10 +158,13 @@ func (q *workQueue) deliver(b *testing.B, topic int, workers []puller) (fromStar
 // BenchmarkConsumersIdle measures the CPU of the busiest node while nothing is published. The clusters run one after
 // the other, since idle consumers are not free.
 func BenchmarkConsumersIdle(b *testing.B) {
-	idle, first := newTable("consumers-idle", "% of a core on the busiest node"), pushdQueue(b)
-	first.measureIdle(b, idle)
-	for _, p := range first.processes {
-		p.end()
+	idle := newTable("consumers-idle", "% of a core on the busiest node")
+	for _, v := range builds() {
+		q := pushdQueue(b, v)
+		q.measureIdle(b, idle)
+		for _, p := range q.processes {
+			p.end()
+		}
 	}
 	jetStreamQueue(b, jetStreamDefault, false).measureIdle(b, idle)
 	idle.write(b)
@@ -222,29 +225,39 @@ func waitingTopic(consumer int) int { return (100_000 + consumer) * partitions }
 
 // BenchmarkConsumersGrowth measures pushd's CPU per event with N and 10 N leases, topics and consumers.
 func BenchmarkConsumersGrowth(b *testing.B) {
-	q, cost := pushdQueue(b), newTable("consumers-growth", "µs of CPU per event")
+	queues, cost := pushdQueues(b), newTable("consumers-growth", "µs of CPU per event")
 	sizes := []string{"N", "10 N"}
 	topics := []storedLoad{{group: 1, topics: 1000, events: 20_000, batch: 100, ordered: true}, {group: 2, topics: 10_000, events: 20_000, batch: 100, ordered: true}}
 	for _, l := range topics {
-		q.fill(b, l)
+		for _, q := range queues {
+			q.fill(b, l)
+		}
 	}
-	for range rounds(b) {
+	drain := func(round int, label string, size int, l storedLoad) {
+		for _, q := range inTurn(round, queues) {
+			_, cpu := q.drain(b, l)
+			cost.add(label, q.build.prefix+sizes[size], cpu)
+		}
+	}
+	for round := range rounds(b) {
 		for i, held := range []int{100, 1000} {
-			_, cpu := q.drain(b, storedLoad{group: 1, events: 5000, batch: 10, held: held})
-			cost.add("N = 100 leases held, beside 8 workers with batches of 10", sizes[i], cpu)
+			drain(round, "N = 100 leases held, beside 8 workers with batches of 10", i, storedLoad{group: 1, events: 5000, batch: 10, held: held})
 		}
 		for i, l := range topics {
-			_, cpu := q.drain(b, l)
-			cost.add("N = 1,000 ordered topics, 8 workers with batches of 100", sizes[i], cpu)
+			drain(round, "N = 1,000 ordered topics, 8 workers with batches of 100", i, l)
 		}
 	}
-	var acked []chan error
+	acked := map[*workQueue][]chan error{}
 	for i, consumers := range []int{100, 1000} {
-		more, stop := q.startWaiting(b, len(acked), consumers)
-		defer stop()
-		acked = append(acked, more...)
-		for range rounds(b) {
-			cost.add("N = 100 consumers, 50 events in flight", sizes[i], q.publishToEach(b, acked))
+		for _, q := range queues {
+			more, stop := q.startWaiting(b, len(acked[q]), consumers)
+			defer stop()
+			acked[q] = append(acked[q], more...)
+		}
+		for round := range rounds(b) {
+			for _, q := range inTurn(round, queues) {
+				cost.add("N = 100 consumers, 50 events in flight", q.build.prefix+sizes[i], q.publishToEach(b, acked[q]))
+			}
 		}
 	}
 	var text strings.Builder
@@ -253,8 +266,7 @@ func BenchmarkConsumersGrowth(b *testing.B) {
 		small, large := cost.median(load, sizes[0]), cost.median(load, sizes[1])
 		fmt.Fprintf(&text, "| %s | %s | %s | %.2f |\n", load, figure(small), figure(large), large/small)
 	}
-	fmt.Fprintf(&text, "\nMedian of %d rounds; median deviation %.0f%%.\n", cost.count(), cost.spread())
-	writeSection(b, cost.name, text.String())
+	writeSection(b, cost.name, text.String()+cost.footer(b))
 }
 
 // publishToEach gives the consumers events in turn. An event is in flight until its worker has acknowledged it. It

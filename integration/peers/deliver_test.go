@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -24,11 +25,11 @@ const pacedRow = "the same with a 4 ms commit interval"
 // BenchmarkDeliver measures what it costs a server to bring an event to a reader.
 func BenchmarkDeliver(b *testing.B) {
 	servers := startPeers(b)
-	paced := pushdNode("--commit-interval", "4ms").start(b)
+	paced := perBuild(func(v build) *server { return v.node("--commit-interval", "4ms").start(b) })
 	cpu, latency := newTable("deliver", "µs of CPU per delivery"), newTable("deliver-latency", "ms from publish to delivery")
-	for range rounds(b) {
+	for round := range rounds(b) {
 		for _, l := range loads {
-			for _, s := range servers {
+			for _, s := range inTurn(round, servers) {
 				if !s.serves(l.kind) {
 					continue
 				}
@@ -40,8 +41,9 @@ func BenchmarkDeliver(b *testing.B) {
 				if l != steadyLoad {
 					continue
 				}
-				if s.name == paced.name { // the other servers have no such setting, and keep their figures
-					each, took = l.measure(b, paced)
+				// The other servers have no such setting, and keep their figures.
+				if i := slices.IndexFunc(paced, func(p *server) bool { return p.name == s.name }); i >= 0 {
+					each, took = l.measure(b, paced[i])
 				}
 				cpu.add(pacedRow, s.name, each)
 				latency.addLatencies(b, pacedRow, s.name, took)

@@ -4,9 +4,10 @@
 //	make compare               all of it, in about twelve minutes
 //	make compare ONLY=Publish  one benchmark
 //
-// To compare two builds of pushd instead, without writing anything:
+// With another build of pushd as one more contestant, the run also prints every row's ratio to that build, and
+// the page notes the rows that differ beyond the noise:
 //
-//	PUSHD_BASELINE=/path/to/pushd make compare ONLY=Baseline
+//	PUSHD_BASELINE=/path/to/pushd make compare
 //
 // To hold many WebSockets on storage and edge nodes, and kill an edge:
 //
@@ -15,7 +16,7 @@
 // To measure what a reconnect storm or bulk work does to other users, beside PUSHD_BASELINE if it is set:
 //
 //	make overload
-//	make overload ONLY=storm/current PUSHD_PERCENT=10
+//	make overload ONLY=storm-rsa/current PUSHD_PERCENT=10
 //
 // It is a module of its own, so that the other servers stay out of pushd's
 // dependencies. Rounds alternate (A B C A B C …): whatever changes on the machine

@@ -13,11 +13,11 @@ func BenchmarkFailover(b *testing.B) {
 		return
 	}
 	net := netns.New(b)
-	clusters := []*cluster{pushdCluster(b, net), jetStreamCluster(b, net)}
+	clusters := append(perBuild(func(v build) *cluster { return pushdCluster(b, net, v) }), jetStreamCluster(b, net))
 	pause := newTable("failover", "ms of the slowest publish")
-	for range rounds(b) {
+	for round := range rounds(b) {
 		for _, f := range faults {
-			for _, c := range clusters {
+			for _, c := range inTurn(round, clusters) {
 				pause.add(f.name, c.name, float64(c.standstill(b, net, f).Microseconds())/1e3)
 			}
 		}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -16,15 +18,17 @@ import (
 )
 
 const (
-	roomSize      = 100
-	personalRate  = 200 // events per second
-	roomRate      = 10
-	maxFleet      = 1_000_000
-	maxPerEdge    = 50_000 // below the default of --max-readers
-	maxPerClient  = 25_000 // below the number of ephemeral ports
-	spareFiles    = 2000
-	maxConnecting = 100              // per client process
-	fleetSpan     = 25 * time.Second // one ping interval
+	fleetSection   = "fleet"
+	publishedFleet = 100_000 // the size whose table is in the page
+	roomSize       = 100
+	personalRate   = 200 // events per second
+	roomRate       = 10
+	maxFleet       = 1_000_000
+	maxPerEdge     = 50_000 // below the default of --max-readers
+	maxPerClient   = 25_000 // below the number of ephemeral ports
+	spareFiles     = 2000
+	maxConnecting  = 100              // per client process
+	fleetSpan      = 25 * time.Second // one ping interval
 )
 
 // fleet is three storage nodes, edge nodes, and client processes that hold WebSockets to the edges.
@@ -37,6 +41,7 @@ type fleet struct {
 	addrs   []string // of the edges
 	clients []*process
 	random  *rand.Rand
+	table   strings.Builder
 }
 
 // BenchmarkFleet holds PUSHD_SOCKETS WebSockets with TLS and tokens, each subscribed to a personal topic and a room, and kills an edge node under load.
@@ -45,15 +50,24 @@ func BenchmarkFleet(b *testing.B) {
 	f := startFleet(b)
 	empty, emptyStorage, kernel, began := f.edges.memory(b), f.storage.memory(b), slabBytes(b), time.Now()
 	f.startClients()
-	f.await("subscriptions", func(t tally) bool { return t.Subscribed == f.sockets })
-	fmt.Printf("\n| %s WebSockets, %d edge nodes | Result |\n|---|---|\n", thousands(f.sockets), len(f.addrs))
-	fmt.Printf("| connect and subscribe | %.1f s |\n", time.Since(began).Seconds())
+	refused := f.await("subscriptions", func(t tally) bool { return t.Subscribed == f.sockets }).Refused
+	fmt.Println()
+	f.printf("| %s WebSockets, %d edge nodes | Result |\n|---|---|\n", thousands(f.sockets), len(f.addrs))
+	f.printf("| connect and subscribe | %.0f s; %s failed attempts |\n", time.Since(began).Seconds(), thousands(refused))
 	f.measureDelivery()
 	f.printMemory("edge nodes", f.edges.memory(b), empty)
 	f.printMemory("storage nodes", f.storage.memory(b), emptyStorage)
-	fmt.Printf("| kernel memory per socket, at each end | %.1f KiB |\n", float64(slabBytes(b)-kernel)/1024/float64(2*f.sockets))
+	f.printf("| kernel memory per socket, at each end | %.1f KiB |\n", float64(slabBytes(b)-kernel)/1024/float64(2*f.sockets))
 	f.measureRecovery()
 	fmt.Printf("\n%s.\n", environment())
+	if f.sockets == publishedFleet && !b.Failed() {
+		storeSection(b, fleetSection, f.table.String()+"\nOne run.\n")
+	}
+}
+
+// printf shows rows as they are measured, and adds them to the table.
+func (f *fleet) printf(format string, args ...any) {
+	fmt.Fprintf(io.MultiWriter(os.Stdout, &f.table), format, args...)
 }
 
 // startFleet starts enough edges to hold all sockets after one is killed.
@@ -71,7 +85,7 @@ func startFleet(b *testing.B) *fleet {
 		b.Fatalf("the open-file limit is %d; raise ulimit -n to at least %d", fileLimit(b), 2*spareFiles)
 	}
 	secure := newSecurity(b, newCertificate(b))
-	f := &fleet{b: b, sockets: sockets, secret: secure.secret, storage: startPushd(b, "pushd", pushdBinary, secure), random: rand.New(rand.NewPCG(1, 1))}
+	f := &fleet{b: b, sockets: sockets, secret: secure.secret, storage: startPushd(b, build{binary: pushdBinary}, secure), random: rand.New(rand.NewPCG(1, 1))}
 	perEdge := min(fileLimit(b)-spareFiles, maxPerEdge)
 	for i := range (sockets+perEdge-1)/perEdge + 1 {
 		edge := startAgent(b, pushdBinary, agentOptions{name: fmt.Sprint("e", i+1), join: f.storage.seed, flags: []string{"--role", "edge"}, secure: secure})
@@ -153,8 +167,8 @@ func (f *fleet) measureDelivery() {
 	due := stop()
 	edges, storage = f.edges.clock(f.b)-edges, f.storage.clock(f.b)-storage
 	l := f.await(fmt.Sprint(due, " deliveries"), func(t tally) bool { return len(t.Latencies) == due }).Latencies
-	fmt.Printf("| latency of %s deliveries | p50 %s ms, p99 %s ms |\n", thousands(due), figure(l.percentile(50)), figure(l.percentile(99)))
-	fmt.Printf("| CPU of all edge nodes, all storage nodes | %.2f, %.2f cores |\n", edges.Seconds()/fleetSpan.Seconds(), storage.Seconds()/fleetSpan.Seconds())
+	f.printf("| latency of %s deliveries | p50 %s ms, p99 %s ms |\n", thousands(due), figure(l.percentile(50)), figure(l.percentile(99)))
+	f.printf("| CPU of all edge nodes, all storage nodes | %.2f, %.2f cores |\n", edges.Seconds()/fleetSpan.Seconds(), storage.Seconds()/fleetSpan.Seconds())
 }
 
 func (f *fleet) measureRecovery() {
@@ -166,10 +180,10 @@ func (f *fleet) measureRecovery() {
 	sum := f.await("reconnects", func(t tally) bool { return t.Subscribed == displaced })
 	missing := stop() - len(sum.Latencies)
 	sum.add(f.await(fmt.Sprint(missing, " deliveries"), func(t tally) bool { return len(t.Latencies) == missing }))
-	fmt.Printf("| from killing an edge until its %s clients have caught up | %.1f s; %s events replayed, none lost |\n",
+	f.printf("| from killing an edge until its %s clients have caught up | %.1f s; %s events replayed, none lost |\n",
 		thousands(displaced), time.Unix(0, sum.Recovered).Sub(killed).Seconds(), thousands(sum.Replayed))
 }
 
 func (f *fleet) printMemory(of string, now, empty int) {
-	fmt.Printf("| memory of all %s | %d MiB; %.1f KiB per connection above the %d MiB at startup |\n", of, now>>20, float64(now-empty)/1024/float64(f.sockets), empty>>20)
+	f.printf("| memory of all %s | %d MiB; %.1f KiB per connection above the %d MiB at startup |\n", of, now>>20, float64(now-empty)/1024/float64(f.sockets), empty>>20)
 }

@@ -23,6 +23,12 @@ import (
 // usersVariable holds the userRange of a client process of BenchmarkFleet.
 const usersVariable = "PUSHD_PEERS_USERS"
 
+// A user retries an attempt to connect that fails.
+const (
+	maxTries   = 20
+	retryPause = 250 * time.Millisecond
+)
+
 // userRange is the share of one client process.
 type userRange struct {
 	From, To int
@@ -34,6 +40,7 @@ type userRange struct {
 // tally is what users have seen since the last report.
 type tally struct {
 	Subscribed int       // connections with both subscriptions confirmed
+	Refused    int       // attempts to connect that failed
 	Replayed   int       // events published while their user was disconnected
 	Latencies  latencies // one per delivery
 	Recovered  int64     // Unix nanoseconds of the last subscription or replayed event
@@ -41,6 +48,7 @@ type tally struct {
 
 func (t *tally) add(other tally) {
 	t.Subscribed += other.Subscribed
+	t.Refused += other.Refused
 	t.Replayed += other.Replayed
 	t.Latencies = append(t.Latencies, other.Latencies...)
 	t.Recovered = max(t.Recovered, other.Recovered)
@@ -125,17 +133,16 @@ func (u *user) run() error {
 // connect subscribes at the last cursors and reads until the connection ends.
 func (u *user) connect(addr string) error {
 	u.group.connecting <- struct{}{}
-	socket, err := loopbackDialer(u.group.Source).Dial("tcp", addr)
-	if err != nil {
-		return err
+	conn, in, err := u.open(addr)
+	for tries := 1; err != nil; tries++ { // a busy node admits the newest first, and refuses those who wait too long
+		if tries == maxTries {
+			return err
+		}
+		u.group.record(tally{Refused: 1})
+		time.Sleep(retryPause)
+		conn, in, err = u.open(addr)
 	}
-	defer func() { _ = socket.Close() }()
-	_ = socket.(*net.TCPConn).SetLinger(0) // leaves no socket in TIME_WAIT
-	conn := tls.Client(socket, cheapTLS)
-	in := bufio.NewReaderSize(conn, 256)
-	if err := openWebSocket(conn, in, userToken(u.group.Secret, u.id)); err != nil {
-		return err
-	}
+	defer func() { _ = conn.NetConn().Close() }()
 	var commands []byte
 	for i, topic := range userTopics(u.id) {
 		commands = appendFrame(commands, opText, fmt.Appendf(nil, `{"id":%d,"subscribe":{"topics":[%q],"after":%q}}`, i+1, topic, u.subs[i].cursor))
@@ -143,6 +150,22 @@ func (u *user) connect(addr string) error {
 	u.pending = len(u.subs)
 	_, _ = conn.Write(commands) // a failure also fails the next read
 	return u.read(conn, in)
+}
+
+// open makes one attempt to open a WebSocket.
+func (u *user) open(addr string) (*tls.Conn, *bufio.Reader, error) {
+	socket, err := loopbackDialer(u.group.Source).Dial("tcp", addr)
+	if err != nil {
+		return nil, nil, err
+	}
+	_ = socket.(*net.TCPConn).SetLinger(0) // leaves no socket in TIME_WAIT
+	conn := tls.Client(socket, cheapTLS)
+	in := bufio.NewReaderSize(conn, 256)
+	if err := openWebSocket(conn, in, userToken(u.group.Secret, u.id)); err != nil {
+		_ = socket.Close()
+		return nil, nil, err
+	}
+	return conn, in, nil
 }
 
 // loopbackDialer connects from an address that has all ephemeral ports to itself.

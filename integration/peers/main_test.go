@@ -35,10 +35,10 @@ func TestMain(m *testing.M) {
 	if pushdBinary = os.Getenv("PUSHD_BINARY"); pushdBinary != "" {
 		os.Exit(m.Run())
 	}
-	os.Exit(build(m))
+	os.Exit(buildAndRun(m))
 }
 
-func build(m *testing.M) int {
+func buildAndRun(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "pushd-peers-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"strconv"
+	"strings"
+	"testing"
 	"time"
 
 	"github.com/pushd/pushd/protocol/client"
@@ -14,24 +17,27 @@ const (
 	stormClients = 15_000
 	stormMissed  = 3                // events per client
 	stormCalm    = 200              // clients that first connect one at a time
-	stormLimit   = 60 * time.Second // the target
+	stormTarget  = 60 * time.Second // for all to be back
+	stormLimit   = 2 * stormTarget
+	stormCores   = "cores: the node, other nodes, clients, stolen"
 )
 
 var (
-	_ = addOverload(overload{name: "storm", title: "15,000 TLS clients reconnect", run: func(t *trial) { runStorm(t, false) }})
-	_ = addOverload(overload{name: "impatient", title: "the same with the backoff of 0.5.0's client", run: func(t *trial) { runStorm(t, true) }})
+	_ = addOverload(overload{name: "storm-rsa", title: "15,000 TLS clients reconnect, RSA 2048", run: func(t *trial) { runStorm(t, newRSACertificate(t.B), false) }})
+	_ = addOverload(overload{name: "storm-ecdsa", title: "15,000 TLS clients reconnect, ECDSA P-256", run: func(t *trial) { runStorm(t, newCertificate(t.B), false) }})
+	_ = addOverload(overload{name: "impatient", title: "RSA 2048 with the backoff of 0.5.0's client", run: func(t *trial) { runStorm(t, newRSACertificate(t.B), true) }})
 )
 
-// runStorm has clients with an RSA 2048 certificate and tokens reach one of three nodes within a second, and resume.
-func runStorm(t *trial, impatient bool) {
-	t.secure = newSecurity(t.B, newRSACertificate(t.B))
+// runStorm has clients with TLS and tokens reach one of three nodes within a second, and resume.
+func runStorm(t *trial, c certificate, impatient bool) {
+	t.secure = newSecurity(t.B, c)
 	node := t.startThree(agentOptions{})[0]
 	plan := stormPlan{Addr: netip.MustParseAddrPort(node.addr), Secret: t.secure.secret, Clients: t.scaled(stormClients), Impatient: impatient}
 	plan.Cursor = publishMissed(t, node.client(t.B), stormCalm+plan.Clients)
 	config, err := json.Marshal(plan)
 	must(t.B, err)
-	// The clients stand in for other machines, so they yield to the nodes.
-	clients := startProcess(t.B, []string{stormVariable + "=" + string(config), "GOMAXPROCS=1", "GOGC=400"}, "nice", os.Args[0])
+	// At a lower priority the clients would fall behind a fast node, and time out on responses that have long arrived.
+	clients := startProcess(t.B, []string{stormVariable + "=" + string(config), "GOMAXPROCS=1", "GOGC=400"}, os.Args[0])
 	defer clients.end()
 	replies := json.NewDecoder(clients.stdout)
 	ask := func(command string) (p stormProgress) {
@@ -45,22 +51,63 @@ func runStorm(t *trial, impatient bool) {
 	calm = (node.clock(t.B) - calm) / stormCalm
 
 	var progress stormProgress
-	var took, cpu time.Duration
+	var first, last stormUsage
+	var back []string
 	t.measure([]*agent{node}, func() {
-		began, before := time.Now(), node.clock(t.B)
-		for progress = ask("storm"); progress.Back < plan.Clients && took < stormLimit; took = time.Since(began) {
-			if took > stormLimit/2 && progress.Back < plan.Clients/10 {
-				break // it has collapsed
+		first = readStormUsage(t, clients)
+		progress, last = ask("storm"), first
+		for traced := first; progress.Back < plan.Clients; {
+			took := last.at.Sub(first.at)
+			if collapsed := took > stormTarget/2 && progress.Back < plan.Clients/10; collapsed || took >= stormLimit {
+				clients.end() // so that the node recovers, and reports its elections
+				break
+			}
+			if took >= stormTarget && back == nil {
+				back = append(back, progress.backAfter(took))
 			}
 			time.Sleep(200 * time.Millisecond)
-			progress = ask("progress")
+			progress, last = ask("progress"), readStormUsage(t, clients)
+			if testing.Verbose() && last.at.Sub(traced.at) >= 4*time.Second {
+				fmt.Printf("%s; %s: %s\n", progress.backAfter(last.at.Sub(first.at)), stormCores, last.coresSince(traced))
+				traced = last
+			}
 		}
-		cpu = node.clock(t.B) - before
-		clients.end()
 	})
-	t.report("clients back", "%s in %.0f s", thousands(progress.Back), took.Seconds())
+	each := float64(last.node-first.node) / float64(max(1, progress.Back))
+	t.report("clients back", "%s", strings.Join(append(back, progress.backAfter(last.at.Sub(first.at))), "; "))
 	t.report("failed attempts", "%s", thousands(progress.Failed))
-	t.report("CPU per client that is back", "%s× a calm connection's", figure(float64(cpu)/float64(max(1, progress.Back))/float64(calm)))
+	t.report("CPU per client that is back", "%s× a calm connection's %s ms", figure(each/float64(calm)), figure(calm.Seconds()*1e3))
+	t.report(stormCores, "%s", last.coresSince(first))
+}
+
+func (p stormProgress) backAfter(d time.Duration) string {
+	return fmt.Sprintf("%s after %.0f s", thousands(p.Back), d.Seconds())
+}
+
+// stormUsage says where the processors' time has gone up to a moment.
+type stormUsage struct {
+	at                            time.Time
+	node, others, clients, stolen time.Duration
+}
+
+func readStormUsage(t *trial, clients *process) stormUsage {
+	return stormUsage{time.Now(), t.nodes[0].clock(t.B), t.nodes[1].clock(t.B) + t.nodes[2].clock(t.B), clients.clock(t.B), stolenTime(t.B)}
+}
+
+// coresSince returns the average number of cores that each party has used.
+func (u stormUsage) coresSince(before stormUsage) string {
+	cores := func(d time.Duration) float64 { return float64(d) / float64(u.at.Sub(before.at)) }
+	return fmt.Sprintf("%.2f, %.2f, %.2f, %.2f",
+		cores(u.node-before.node), cores(u.others-before.others), cores(u.clients-before.clients), cores(u.stolen-before.stolen))
+}
+
+// stolenTime returns for how long the hypervisor has withheld processors from this machine.
+func stolenTime(b *testing.B) time.Duration {
+	b.Helper()
+	const column, tick = 8, 10 * time.Millisecond // see proc_stat(5)
+	ticks, err := strconv.ParseInt(strings.Fields(readFile(b, "/proc/stat"))[column], 10, 64)
+	must(b, err)
+	return time.Duration(ticks) * tick
 }
 
 // publishMissed publishes to each client's topic, and returns a cursor before those events.

@@ -40,8 +40,8 @@ func BenchmarkOverload(b *testing.B) {
 	}
 	for _, o := range overloads {
 		b.Run(o.name, func(b *testing.B) {
-			for column, build := range []string{"current", "baseline"} {
-				b.Run(build, func(b *testing.B) {
+			for column, name := range []string{"current", "baseline"} {
+				b.Run(name, func(b *testing.B) {
 					t := &trial{B: b, binary: pushdBinary, percent: percent}
 					if column > 0 {
 						t.binary = requireBaseline(b)
@@ -49,16 +49,18 @@ func BenchmarkOverload(b *testing.B) {
 					}
 					syscall.Sync() // an earlier trial's writeback would stall this one's syncs
 					o.run(t)
+					if b.Failed() {
+						return
+					}
 					results.replace(o.title, column, t.results)
+					if percent == 100 { // at once, so that a later failure loses nothing
+						storeSection(b, overloadSection, results.markdown())
+					}
 				})
 			}
 		})
 	}
-	if percent != 100 || b.Failed() {
-		fmt.Printf("\n%s", results.markdown())
-		return
-	}
-	writeSection(b, overloadSection, results.markdown())
+	fmt.Printf("\n%s", results.markdown())
 }
 
 const overloadSection = "overload"

@@ -21,12 +21,24 @@ var place = regexp.MustCompile(`(?s)<!-- compare/([a-z-]+) -->\n(.*?)<!-- /compa
 // page up to date: the picture, and sentences elsewhere.
 func (t *table) write(b *testing.B) {
 	b.Helper()
-	writeSection(b, t.name, t.markdown())
+	writeSection(b, t.name, t.markdown()+t.footer(b))
+}
+
+// footer says how the figures vary, and how they differ from the baseline's.
+func (t *table) footer(b *testing.B) string {
+	b.Helper()
+	return fmt.Sprintf("\nMedian of %d rounds; median deviation %.0f%%.%s\n", t.count(), t.spread(), t.compareBuilds(b))
 }
 
 func writeSection(b *testing.B, name, markdown string) {
 	b.Helper()
 	fmt.Printf("\n%s", markdown)
+	storeSection(b, name, markdown)
+}
+
+// storeSection is writeSection without the printing.
+func storeSection(b *testing.B, name, markdown string) {
+	b.Helper()
 	text := replaceSection(b, readFile(b, page), name, markdown)
 	text = replaceSection(b, text, "environment", "Measured on "+environment()+".\n")
 	writeFile(b, page, text)
@@ -104,7 +116,8 @@ func (q quote) update(b *testing.B, tables []written) {
 	old := regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(q.sentence), "%s", `[0-9.,]+`))
 	text := readFile(b, root+q.file)
 	if !old.MatchString(text) {
-		b.Fatalf("%s does not say: %s", q.file, q.sentence)
+		b.Errorf("%s does not say: %s", q.file, q.sentence) // the benchmark's other tables are still written
+		return
 	}
 	writeFile(b, root+q.file, old.ReplaceAllLiteralString(text, fmt.Sprintf(q.sentence, figures...)))
 }

@@ -30,17 +30,18 @@ type system struct {
 // BenchmarkPublish measures replicated publishing by publishers that wait for each
 // answer, and at a steady rate.
 func BenchmarkPublish(b *testing.B) {
-	systems := []*system{&startPushd(b, "pushd", pushdBinary, nil).system, startJetStream(b, jetStreamAlways, true), startJetStream(b, jetStreamDefault, false)}
+	systems := perBuild(func(v build) *system { return &startPushd(b, v, nil).system })
+	systems = append(systems, startJetStream(b, jetStreamAlways, true), startJetStream(b, jetStreamDefault, false))
 	rate, cpu := newTable("publish-rate", "Events stored per second"), newTable("publish-cpu", "µs of CPU per event")
 	rate.more = true
 	rate.against, cpu.against = []string{jetStreamAlways, jetStreamDefault}, []string{jetStreamAlways, jetStreamDefault}
 	latency := newTable("publish-latency", "ms until the acknowledgement")
 	latency.against = rate.against
-	for range rounds(b) {
+	for round := range rounds(b) {
 		for _, topics := range []int{1, 1000} {
 			for _, inFlight := range []int{1, 64, 512} {
 				load := fmt.Sprintf("%s, %d in flight", map[int]string{1: "one topic", 1000: "1,000 topics"}[topics], inFlight)
-				for _, s := range systems {
+				for _, s := range inTurn(round, systems) {
 					perSecond, each, took := s.measure(b, func(span time.Duration) latencies { return s.load(b, topics, inFlight, span) })
 					rate.add(load, s.name, perSecond)
 					cpu.add(load, s.name, each)
@@ -50,7 +51,7 @@ func BenchmarkPublish(b *testing.B) {
 				}
 			}
 		}
-		for _, s := range systems {
+		for _, s := range inTurn(round, systems) {
 			_, each, _ := s.measure(b, func(span time.Duration) latencies { return s.loadSteadily(b, 1000, 2000, span) })
 			cpu.add("1,000 topics, a steady 2,000 events/s", s.name, each)
 		}

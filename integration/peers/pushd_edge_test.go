@@ -7,26 +7,23 @@ import (
 	"testing"
 )
 
-// pushdNode is a pushd as anybody would run it: one node, every event stored and
+// node is a pushd as anybody would run it: one node, every event stored and
 // synced before its readers get it. more are additional flags.
-func pushdNode(more ...string) peer { return pushdBuild("pushd", pushdBinary, more...) }
-
-// pushdBuild is pushdNode for any binary.
-func pushdBuild(name, binary string, more ...string) peer {
-	return peer{name: name, start: func(b *testing.B) *server {
+func (v build) node(more ...string) peer {
+	return peer{name: v.name(), start: func(b *testing.B) *server {
 		addr := freeAddr(b)
 		args := []string{
 			"agent", "--node-name", "n1", "--data-dir", b.TempDir(), "--log-level", "error",
 			"--client-addr", addr, "--peer-addr", freeAddr(b), "--gossip-addr", freeAddr(b),
 		}
-		p := startPinned(b, nil, binary, append(args, more...)...)
+		p := startPinned(b, nil, v.binary, append(args, more...)...)
 		scheme := "http://"
 		if slices.Contains(more, "--tls-cert-file") {
 			scheme = "https://"
 		}
 		wait(b, "pushd", func() error { return getJSON(scheme+addr+"/readyz", nil) })
 		return &server{
-			process: p, name: name, addr: addr, kinds: []kind{sse, longPoll, shortPoll, post},
+			process: p, name: v.name(), addr: addr, kinds: []kind{sse, longPoll, shortPoll, post},
 			open: func(k kind, topic int, after string) []byte {
 				target := "/v1/events?topic=" + topicName(topic)
 				if after != "" {

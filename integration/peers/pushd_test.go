@@ -21,12 +21,12 @@ type pushdTrio struct {
 }
 
 // startPushd runs three nodes and waits until each partition has its replicas. secure may be nil.
-func startPushd(b *testing.B, name, binary string, secure *security) *pushdTrio {
+func startPushd(b *testing.B, v build, secure *security) *pushdTrio {
 	b.Helper()
-	s := &pushdTrio{system: system{name: name}}
+	s := &pushdTrio{system: system{name: v.name()}}
 	var admin *client.Admin
 	for i := range 3 {
-		node := startAgent(b, binary, agentOptions{name: fmt.Sprint("n", i+1), join: s.seed, secure: secure})
+		node := startAgent(b, v.binary, agentOptions{name: fmt.Sprint("n", i+1), join: s.seed, secure: secure})
 		c := node.client(b)
 		if i == 0 {
 			admin, s.seed = c.Admin(), node.gossip

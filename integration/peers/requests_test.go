@@ -12,8 +12,8 @@ func BenchmarkRequests(b *testing.B) {
 	servers := startPeers(b)
 	cpu := newTable("requests", "µs of CPU per request")
 	polls := load{kind: longPoll, readers: 1000, burst: 1, window: 1}
-	for range rounds(b) {
-		for _, s := range servers {
+	for round := range rounds(b) {
+		for _, s := range inTurn(round, servers) {
 			if !s.serves(post) {
 				continue
 			}
@@ -30,24 +30,17 @@ func BenchmarkRequests(b *testing.B) {
 // the server's CPU for each answer.
 func measureRequests(b *testing.B, s *server, k kind, n int) float64 {
 	b.Helper()
-	c := prepareRequests(b, s, k, n)
-	defer c.leave()
-	cpu, before := s.clock(b), c.got
-	c.answersFor(span)
-	return microseconds(s.clock(b)-cpu, c.got-before)
-}
-
-// prepareRequests connects n clients and warms the server up.
-func prepareRequests(b *testing.B, s *server, k kind, n int) *crowd {
-	b.Helper()
 	c := newCrowd(b, s, s.publish, k)
+	defer c.leave()
 	place, topicOf := "", ownTopic
 	if k == shortPoll {
 		place, topicOf = c.firstPlace(0), oneTopic
 	}
 	c.gather(n, topicOf, place, 0)
 	c.answersFor(warm)
-	return c
+	cpu, before := s.clock(b), c.got
+	c.answersFor(span)
+	return microseconds(s.clock(b)-cpu, c.got-before)
 }
 
 func (c *crowd) answersFor(span time.Duration) {

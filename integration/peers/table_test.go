@@ -35,17 +35,24 @@ type table struct {
 	against []string // the servers that pushd is compared with one by one; nil: the best of the others
 	loads   []string // in the order of the rows
 	servers []string // in the order of the columns; pushd is the first
-	rounds  map[cell][]float64
+
+	rounds   map[cell][]float64
+	baseline map[cell][]float64 // the other build's figures for pushd's cells
 }
 
 type cell struct{ load, server string }
 
 func newTable(name, unit string) *table {
-	return &table{name: name, unit: unit, rounds: make(map[cell][]float64)}
+	return &table{name: name, unit: unit, rounds: make(map[cell][]float64), baseline: make(map[cell][]float64)}
 }
 
-// add adds the figure of one round.
+// add adds the figure of one round. The baseline gets no column.
 func (t *table) add(load, server string, figure float64) {
+	if column, ok := strings.CutPrefix(server, baselinePrefix); ok {
+		at := cell{load, column}
+		t.baseline[at] = append(t.baseline[at], figure)
+		return
+	}
 	if !slices.Contains(t.loads, load) {
 		t.loads = append(t.loads, load)
 	}
@@ -57,12 +64,13 @@ func (t *table) add(load, server string, figure float64) {
 }
 
 // median returns the figure that stands in the table, 0 if there is none.
-func (t *table) median(load, server string) float64 {
-	rounds := slices.Sorted(slices.Values(t.rounds[cell{load, server}]))
+func (t *table) median(load, server string) float64 { return median(t.rounds[cell{load, server}]) }
+
+func median(rounds []float64) float64 {
 	if len(rounds) == 0 {
 		return 0
 	}
-	return rounds[len(rounds)/2]
+	return slices.Sorted(slices.Values(rounds))[len(rounds)/2]
 }
 
 // markdown is the table as it stands in the page.
@@ -76,7 +84,6 @@ func (t *table) markdown() string {
 		}
 		fmt.Fprintf(&b, " %s |\n", t.ratios(load))
 	}
-	fmt.Fprintf(&b, "\nMedian of %d rounds; median deviation %.0f%%.\n", t.count(), t.spread())
 	return b.String()
 }
 

@@ -118,10 +118,8 @@ func (c *tlsCrowd) leave() {
 func peersOverTLS(b *testing.B) []peer {
 	b.Helper()
 	files := newCertificate(b)
-	return []peer{
-		pushdNode("--tls-cert-file", files.cert, "--tls-key-file", files.key),
-		centrifugeLibrary(certVariable+"="+files.cert, keyVariable+"="+files.key),
-	}
+	nodes := perBuild(func(v build) peer { return v.node("--tls-cert-file", files.cert, "--tls-key-file", files.key) })
+	return append(nodes, centrifugeLibrary(certVariable+"="+files.cert, keyVariable+"="+files.key))
 }
 
 // measureIdleOverTLS connects readers over TLS 1.3 to a new process of a peer.

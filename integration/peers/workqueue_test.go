@@ -24,6 +24,7 @@ const (
 // workQueue is a cluster with consumers of three replicas, which start at the first event.
 type workQueue struct {
 	*system
+	build  *build // nil: JetStream
 	create func(name, pattern string, ordered bool) error
 	remove func(name string) error
 	open   func(node int, name string) (puller, error)
@@ -34,17 +35,17 @@ type puller func(ctx context.Context, limit int, wait time.Duration) (events int
 
 func startWorkQueues(b *testing.B) []*workQueue {
 	b.Helper()
-	return []*workQueue{pushdQueue(b), jetStreamQueue(b, jetStreamAlways, true), jetStreamQueue(b, jetStreamDefault, false)}
+	return append(pushdQueues(b), jetStreamQueue(b, jetStreamAlways, true), jetStreamQueue(b, jetStreamDefault, false))
 }
 
-func pushdQueue(b *testing.B) *workQueue {
+func pushdQueues(b *testing.B) []*workQueue {
 	b.Helper()
-	return buildQueue(b, "pushd", pushdBinary)
+	return perBuild(func(v build) *workQueue { return pushdQueue(b, v) })
 }
 
-func buildQueue(b *testing.B, name, binary string) *workQueue {
+func pushdQueue(b *testing.B, v build) *workQueue {
 	b.Helper()
-	q := &workQueue{system: &startPushd(b, name, binary, nil).system}
+	q := &workQueue{system: &startPushd(b, v, nil).system, build: &v}
 	connect := func(node int) (*client.Client, error) {
 		c, err := client.New(client.Options{Servers: []string{"http://" + q.addrs[node%len(q.addrs)]}})
 		if err == nil {

@@ -1,0 +1,82 @@
+package peers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const (
+	leastDifference = 1.1 // the ratio of two builds' medians up to which a difference counts as noise
+	leastRounds     = 3   // fewer say nothing about the noise
+)
+
+// comparison is one figure of both builds, in each round.
+type comparison struct {
+	label             string
+	current, baseline []float64
+	ratio             float64 // of the medians; above 1, the current build is better
+}
+
+// beyondNoise reports whether the medians differ clearly, and every round of one build is better than every round of the other.
+func (c comparison) beyondNoise() bool {
+	apart := slices.Min(c.current) > slices.Max(c.baseline) || slices.Max(c.current) < slices.Min(c.baseline)
+	return len(c.current) >= leastRounds && apart && max(c.ratio, 1/c.ratio) > leastDifference
+}
+
+// comparisons returns the figures that were also measured with the baseline.
+func (t *table) comparisons() (list []comparison) {
+	for _, load := range t.loads {
+		for _, server := range t.servers {
+			current, baseline := t.rounds[cell{load, server}], t.baseline[cell{load, server}]
+			if baseline == nil {
+				continue
+			}
+			c := comparison{load, current, baseline, median(baseline) / median(current)}
+			if t.more {
+				c.ratio = 1 / c.ratio
+			}
+			if server != pushdName {
+				c.label += " (" + server + ")"
+			}
+			list = append(list, c)
+		}
+	}
+	return list
+}
+
+// compareBuilds prints every row's ratio to the baseline. It returns the page's summary, if there is one.
+func (t *table) compareBuilds(b *testing.B) string {
+	b.Helper()
+	list := t.comparisons()
+	if list == nil {
+		return ""
+	}
+	version := versionOf(b, baselineBinary)
+	fmt.Printf("\n| %s | This build, by round | %s, by round | Ratio | Beyond the noise |\n|---|---|---|---|---|\n", t.unit, version)
+	var different []string
+	for _, c := range list {
+		verdict := "no"
+		if c.beyondNoise() {
+			verdict = map[bool]string{true: "better", false: "worse"}[c.ratio > 1]
+			different = append(different, fmt.Sprintf("%.2f× for %q", c.ratio, c.label))
+		}
+		fmt.Printf("| %s | %s | %s | %.2f | %s |\n", c.label, figures(c.current), figures(c.baseline), c.ratio, verdict)
+	}
+	if t.count() < leastRounds {
+		return ""
+	}
+	if different == nil {
+		return fmt.Sprintf(" No row differs from %s beyond the noise.", version)
+	}
+	return fmt.Sprintf(" Ratio to %s, where it is beyond the noise: %s.", version, strings.Join(different, "; "))
+}
+
+func figures(rounds []float64) string {
+	var list []string
+	for _, v := range rounds {
+		list = append(list, figure(v))
+	}
+	return strings.Join(list, " / ")
+}
