@@ -134,6 +134,39 @@ func TestScrubbingFindsDamageThatNobodyReads(t *testing.T) {
 	}
 }
 
+// A sealed segment opens without its header, but a damaged index cannot be rebuilt without it.
+func TestScrubbingRepairsTheHeaderOfASealedSegment(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		f := replicas(t, Options{ScrubRate: -1})[0]
+		f.fill(50)
+		if compacted {
+			if err := f.DeleteTopic(t.Context(), "t1"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		f.cutSegment()
+		p := f.logs[0].partition
+		if err := p.Probe().Rewrite(); err != nil {
+			t.Fatal(err)
+		}
+		s := segmentsOf(p)[0]
+		good, err := os.ReadFile(s.Path)
+		if err != nil || s.Sparse() != compacted {
+			t.Fatalf("got a segment with compacted=%v and %v, want %v", s.Sparse(), err, compacted)
+		}
+		for at := range s.Span(0).From {
+			flip(t, s.Path, at*8+at%8)
+			f.repairs.ScrubReplica(p, 1<<30)
+			if now, _ := os.ReadFile(s.Path); !bytes.Equal(now, good) {
+				t.Fatalf("compacted=%v: byte %d was damaged, and is not repaired", compacted, at)
+			}
+		}
+		if found, repaired := f.repairs.Counts(); found != uint64(s.Span(0).From) || repaired != found {
+			t.Errorf("got %d found and %d repaired, want %d of each", found, repaired, s.Span(0).From)
+		}
+	}
+}
+
 func TestADamagedIndexGivesNoEventsOfAnotherTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1)

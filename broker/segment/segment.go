@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushd/pushd/broker/internal/paging"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
 )
 
 const (
@@ -93,6 +94,22 @@ func (s *Segment) RepairHead() (written int64, err error) {
 		return 0, err
 	}
 	return info.Size(), nil
+}
+
+// RepairSealedHead rewrites the header of a sealed segment if it is damaged, and reports whether it was. compacted is
+// what [Index.Sparse] returns.
+func (s *Segment) RepairSealedHead(compacted bool) (damaged bool, err error) {
+	got := make([]byte, headBytes)
+	if _, err = s.File.ReadAt(got, 0); err == nil {
+		_, err = new(Segment).readHead(got)
+	}
+	if err == nil || errors.Is(err, os.ErrClosed) {
+		return false, nil
+	}
+	if _, err = s.File.WriteAt(appendHead(nil, flagsCompacted*wire.Bit(compacted), s.First), 0); err != nil {
+		return true, fmt.Errorf("repair %s: %w", s.Path, err)
+	}
+	return true, s.File.Sync()
 }
 
 // Full reports whether the segment takes no more records.

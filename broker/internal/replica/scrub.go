@@ -48,6 +48,7 @@ func (r *Repairs) scrubSegment(p *Replica, s *segment.Segment, rate int) (read i
 		r.Damaged(p.id, s.Path+" is missing")
 		return read
 	}
+	r.scrubHead(p, s) // first, because rebuilding the index needs it
 	read += int(r.scrubIndex(p, s))
 	for next := 0; ; {
 		records := p.someRecords(s, next)
@@ -65,6 +66,23 @@ func (r *Repairs) scrubSegment(p *Replica, s *segment.Segment, rate int) (read i
 		read += bytes
 		Pause(r.Running, time.Duration(bytes)*time.Second/time.Duration(rate))
 	}
+}
+
+// scrubHead repairs a segment's header from what its index says.
+func (r *Repairs) scrubHead(p *Replica, s *segment.Segment) {
+	p.mu.RLock()
+	compacted := s.Sparse()
+	p.mu.RUnlock()
+	damaged, err := s.RepairSealedHead(compacted)
+	if !damaged {
+		return
+	}
+	if r.found.Add(1); err != nil {
+		r.Log.Error("cannot repair the header of a segment", "partition", p.id, "path", s.Path, "err", err)
+		return
+	}
+	r.repaired.Add(1)
+	r.Log.Warn("a damaged segment header was repaired; check this node's disk", "partition", p.id, "path", s.Path)
 }
 
 // lacksFile reports whether the file of a segment is missing, though the segment still belongs to the partition.
