@@ -21,7 +21,8 @@ var healthy = map[string]string{
 	"pushd_disk_free_bytes": "9e10x60", "pushd_disk_min_free_bytes": "2e9x60", "process_open_fds": "100x60", "process_max_fds": "1e6x60",
 	`pushd_damage_found_total{kind="record"}`: "0x60", `pushd_damage_repaired_total{kind="record"}`: "0x60",
 	`pushd_limit_reached_total{limit="readers"}`: "0x60", "pushd_webhook_dead_letters_total": "0x60",
-	"pushd_consumer_near_retention": "0x60", "pushd_consumer_dead_letters_total": "0x60", `pushd_consumer_oldest_age_seconds{consumer="mail"}`: "60x60",
+	`pushd_admission_refused_total{reason="timeout"}`: "0x54 9000 20000x5", // a reconnect storm that ends
+	"pushd_consumer_near_retention":                   "0x60", "pushd_consumer_dead_letters_total": "0x60", `pushd_consumer_oldest_age_seconds{consumer="mail"}`: "60x60",
 	`pushd_source_requests_total{source="github",result="stored"}`: "0+5x60", `pushd_source_requests_total{source="github",result="duplicate"}`: "0+1x60",
 	`pushd_webpush_attempts_total{service="googleapis.com",result="delivered"}`: "0+100x60", `pushd_webpush_attempts_total{service="googleapis.com",result="failed"}`: "0+5x60",
 	`pushd_publish_duration_seconds_bucket{le="0.5"}`: "0+100x60", `pushd_publish_duration_seconds_bucket{le="5"}`: "0+100x60", `pushd_publish_duration_seconds_bucket{le="+Inf"}`: "0+100x60",
@@ -49,6 +50,7 @@ var faults = map[string]struct {
 	"PushdCertificateExpires":     {map[string]string{"pushd_certificate_remaining_seconds": "6e5x200"}, nil},
 	"PushdDamageFound":            {map[string]string{`pushd_damage_found_total{kind="record"}`: "0x50 1x10", `pushd_damage_repaired_total{kind="record"}`: "0x51 1x9"}, nil},
 	"PushdClientsRefused":         {map[string]string{`pushd_limit_reached_total{limit="readers"}`: "0+5x60"}, nil},
+	"PushdAdmissionOverloaded":    {map[string]string{`pushd_admission_refused_total{reason="timeout"}`: "0+500x60"}, nil},
 	"PushdFilesRunOut":            {map[string]string{"process_open_fds": "950000x60"}, nil},
 	"PushdWebhookEventsGivenUp":   {map[string]string{"pushd_webhook_dead_letters_total": "0x50 3x10"}, nil},
 	"PushdConsumerNearRetention":  {map[string]string{"pushd_consumer_near_retention": "0x50 1x10"}, nil},

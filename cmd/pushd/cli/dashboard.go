@@ -39,6 +39,8 @@ var dashboardRows = []struct {
 		{"Subscribers", "short", []line{{`pushd_readers{SEL}`, "{{instance}}"}}},
 		{"New connections", "ops", []line{{`rate(pushd_connection_accepted_total{SEL}[1m])`, "{{instance}}"}}},
 		{"Rejected requests", "ops", []line{{`sum by (code) (rate(pushd_refusals_total{SEL}[1m]))`, "{{code}}"}, {`sum by (limit) (rate(pushd_limit_reached_total{SEL}[1m])) > 0`, "limit: {{limit}}"}}},
+		{"Clients waiting for admission", "short", []line{{`pushd_admission_waiting{SEL}`, "{{instance}}"}}},
+		{"Clients not admitted", "ops", []line{{`sum by (reason) (rate(pushd_admission_refused_total{SEL}[1m]))`, "{{reason}}"}}},
 		{"Slow subscribers", "ops", []line{{`rate(pushd_reader_stalls_total{SEL}[1m])`, "{{instance}}"}}},
 		{"Presence members", "short", []line{{`pushd_presence_members{SEL}`, "{{instance}}"}}},
 	}},

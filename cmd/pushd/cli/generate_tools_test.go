@@ -81,6 +81,9 @@ func TestAlertsAndDashboardUseMetricsThatExist(t *testing.T) {
 			if name == "pushd_certificate_remaining_seconds" {
 				continue // with TLS only; the script of TLS wants it
 			}
+			if name == "pushd_webpush_attempts_total" {
+				continue // with a VAPID key only; the Web Push tests in integration read it
+			}
 			if !bytes.Contains(metrics, []byte("\n"+name+"{")) && !bytes.Contains(metrics, []byte("\n"+name+" ")) {
 				t.Errorf("%s uses %s, which the node does not export", filepath.Base(file), name)
 			}

@@ -131,6 +131,13 @@ groups:
         annotations:
           summary: "{{label "instance"}} rejects clients: its limit of {{label "limit"}} is reached"
           description: "Add a node, or raise the limit: 'pushctl config docs'."
+      - alert: PushdAdmissionOverloaded
+        expr: sum by (instance, job) (rate(pushd_admission_refused_total{reason=~"full|timeout"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{label "instance"}} has too little CPU for the TLS handshakes and token checks of new clients"
+          description: "A reconnect storm should have ended by now. Add cores or edge nodes, or find the clients that reconnect without backoff."
       - alert: PushdFilesRunOut
         expr: process_open_fds{job="pushd"} > 0.9 * process_max_fds{job="pushd"}
         for: 5m
