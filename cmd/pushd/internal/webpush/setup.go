@@ -16,7 +16,7 @@ const (
 )
 
 // noConsumer is the advice for a cluster that has a key, but sends nothing.
-const noConsumer = "Web Push sends nothing until the consumer webpush exists; create it with the topics to send, as in: pushctl consumers add webpush 'users.*'"
+const noConsumer = "Web Push sends nothing until the consumer webpush exists; create it with the topics to send, as in: pushctl consumers add webpush 'notify.*'"
 
 // requireCoverage returns a conflict unless the events of a topic are sent.
 func (s *Service) requireCoverage(ctx context.Context, topic string) error {
