@@ -34,7 +34,8 @@ func consumeCommand() *cli.Command {
 		Name: "consume", Usage: "work on a consumer's events: run a command for each, or print them",
 		UsageText: "pushctl consume NAME [--concurrency N] [-- COMMAND [ARGUMENT…]]",
 		Description: `The command gets the payload on standard input. Exit status 0 acknowledges the event; after any other it is retried with backoff,
-and its dead letter cites the status. Its environment has PUSHD_EVENT_TOPIC, _OFFSET, _EPOCH, _ID, _TIME, _TYPE, _CONTENT_TYPE, _SENDER, _ATTEMPT, _MAX_ATTEMPTS and _HEADERS (JSON).
+and its dead letter cites the status and the end of standard error.
+Its environment has PUSHD_EVENT_TOPIC, _OFFSET, _EPOCH, _ID, _TIME, _TYPE, _CONTENT_TYPE, _SENDER, _ATTEMPT, _MAX_ATTEMPTS and _HEADERS (JSON).
 To replace the backoff, it writes a duration of at most 12h to file descriptor 3 before it fails: echo 10m >&3; exit 1.
 The lease is extended while it runs. If the lease is lost or --handler-timeout passes, it gets SIGTERM, and SIGKILL 5s later.
 Without a command, each payload is printed, or its envelope with -o json or ndjson, and then acknowledged.

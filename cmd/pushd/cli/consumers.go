@@ -39,7 +39,7 @@ func consumersCommand() *cli.Command {
 				),
 				Action: withClient(anyNumber, addConsumer),
 			},
-			info, consumers.rm("delete a consumer"),
+			info, consumers.rm("delete a consumer and its dead letters; its unfinished events are no longer held"),
 			consumers.deadLetters(), consumers.replay(), consumers.redeliver(), consumers.eraseDeadLetters(),
 		}, consumerEventCommands(consumers)...),
 	}

@@ -36,7 +36,7 @@ func webhooksCommand() *cli.Command {
 				&cli.StringFlag{Name: "url", Usage: "send to `URL`"},
 				&cli.StringSliceFlag{Name: "topic", Usage: "`TOPIC` or pattern; repeatable or comma-separated"},
 			), updateWebhook),
-			hooks.rm("delete a webhook"),
+			hooks.rm("delete a webhook; its waiting events are not delivered"),
 			hooks.command("pause", "pause deliveries; events wait", nil, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
 				w, err := cl.Admin().PauseWebhook(c.Context, id)
 				return printWebhook(p, w, err)
