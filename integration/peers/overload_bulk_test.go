@@ -66,8 +66,9 @@ func runTrim(t *trial) {
 	admin := node.client(t.B).Admin()
 	t.measure([]*agent{node}, func() {
 		began := time.Now()
-		_, err := admin.PutPolicy(t.Context(), protocol.Policy{Pattern: "item.*", MaxEvents: 1})
-		must(t.B, err)
+		if _, err := admin.PutPolicy(t.Context(), protocol.Policy{Pattern: "item.*", MaxEvents: 1}); err != nil {
+			t.Log(err) // 0.5.0 responds only after the trim, which can outlast the request; the topics show whether it ran
+		}
 		waitLong(t, "the trim", func() error {
 			last, err := admin.Topics(t.Context(), "item.", itemTopic(max(0, t.scaled(datasetTopics)-100)), 100)
 			if err == nil && slices.ContainsFunc(last.Topics, func(topic protocol.TopicInfo) bool { return topic.Events > 1 }) {
