@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushd/pushd/cmd/pushd/node"
 	"github.com/pushd/pushd/integration/tool"
 )
 
@@ -54,7 +55,9 @@ func TestSystemdAcceptsTheUnit(t *testing.T) {
 
 func TestAlertsAndDashboardUseMetricsThatExist(t *testing.T) {
 	rules := generatedFile(t, "pushd.rules.yaml", "prometheus")
-	server := startNode(t)
+	key := filepath.Join(t.TempDir(), "webpush.key")
+	mustPushd(t, "", "keygen", "--webpush", key)
+	server := startNode(t, func(c *node.Config) { c.WebPushKeyFile, c.WebPushSubject = key, "mailto:ops@example.com" })
 	t.Setenv("PUSHD_SERVER", server)
 	mustPushd(t, "", "publish", "a", "x") // metrics of what never happened are not there
 	mustPushd(t, "", "webhooks", "listen", "a", "--after", "earliest", "--count", "1")
@@ -80,9 +83,6 @@ func TestAlertsAndDashboardUseMetricsThatExist(t *testing.T) {
 		for _, name := range names {
 			if name == "pushd_certificate_remaining_seconds" {
 				continue // with TLS only; the script of TLS wants it
-			}
-			if name == "pushd_webpush_attempts_total" {
-				continue // with a VAPID key only; the Web Push tests in integration read it
 			}
 			if !bytes.Contains(metrics, []byte("\n"+name+"{")) && !bytes.Contains(metrics, []byte("\n"+name+" ")) {
 				t.Errorf("%s uses %s, which the node does not export", filepath.Base(file), name)

@@ -22,13 +22,16 @@ import (
 )
 
 // startNode runs a node for the commands and gives its URL.
-func startNode(t *testing.T) string {
+func startNode(t *testing.T, changes ...func(*node.Config)) string {
 	t.Helper()
 	const free = "127.0.0.1:0"
 	ready := make(chan string, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	cfg := node.Config{NodeName: "n1", DataDir: t.TempDir(), ClientAddr: free, PeerAddr: free, GossipAddr: free, WebhookAllowPrivate: true, WebhookAllowHTTP: true}
+	for _, change := range changes {
+		change(&cfg)
+	}
 	go func() { ended <- node.Run(ctx, cfg, func(n *node.Node) { ready <- n.ClientURL() }) }()
 	t.Cleanup(func() {
 		cancel()
