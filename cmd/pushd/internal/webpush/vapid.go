@@ -143,7 +143,7 @@ func CheckSubject(subject string) error {
 		return fmt.Errorf("%s is not a contact address such as mailto:ops@example.com or https://example.com", protocol.Quote(input.Redact(subject)))
 	}
 	if addr, _ := netip.ParseAddr(host); addr.IsLoopback() || isAtOrBelow(canonicalHost(host), "localhost") {
-		return errors.New("Apple's push service rejects an address at localhost; use one at which push services can contact you")
+		return errors.New("an address at localhost is rejected by Apple's push service; use one at which push services can contact you")
 	}
 	return nil
 }
