@@ -34,8 +34,7 @@ func consumeCommand() *cli.Command {
 		Name: "consume", Usage: "work on a consumer's events: run a command for each, or print them",
 		UsageText: "pushctl consume NAME [--concurrency N] [-- COMMAND [ARGUMENT…]]",
 		Description: `The command gets the payload on standard input. Exit status 0 acknowledges the event; after any other it is retried with backoff,
-and its dead letter cites the status and the end of standard error.
-Its environment has PUSHD_EVENT_TOPIC, _OFFSET, _EPOCH, _ID, _TIME, _TYPE, _CONTENT_TYPE, _SENDER, _ATTEMPT, _MAX_ATTEMPTS and _HEADERS (JSON).
+and its dead letter cites the status. Its environment has PUSHD_EVENT_TOPIC, _OFFSET, _EPOCH, _ID, _TIME, _TYPE, _CONTENT_TYPE, _SENDER, _ATTEMPT, _MAX_ATTEMPTS and _HEADERS (JSON).
 To replace the backoff, it writes a duration of at most 12h to file descriptor 3 before it fails: echo 10m >&3; exit 1.
 The lease is extended while it runs. If the lease is lost or --handler-timeout passes, it gets SIGTERM, and SIGKILL 5s later.
 Without a command, each payload is printed, or its envelope with -o json or ndjson, and then acknowledged.
@@ -196,20 +195,15 @@ func runFor(leased, aborted context.Context, c *cli.Context, d client.LeasedEven
 	ctx, cancel := context.WithCancel(leased)
 	defer cancel()
 	defer context.AfterFunc(aborted, cancel)()
-	stderr, err := relayStderr(c.App.ErrWriter)
-	if err != nil {
-		return err
-	}
 	words := c.Args().Tail()
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(d.Data), c.App.Writer, stderr.w
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(d.Data), c.App.Writer, c.App.ErrWriter
 	cmd.Env = slices.Concat(os.Environ(), eventEnvironment(d))
 	// In its own process group, the command does not get the terminal's Ctrl-C, and SIGTERM reaches its children.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = killDelay
 	delay, err := runWithDelayPipe(cmd)
-	cited := stderr.finish()
 	_, unstartable := errors.AsType[*fs.PathError](err)
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
@@ -219,7 +213,7 @@ func runFor(leased, aborted context.Context, c *cli.Context, d client.LeasedEven
 	case cmd.Process == nil && (unstartable || errors.Is(err, exec.ErrNotFound)):
 		return fmt.Errorf("%w: %w", errUnusable, err)
 	}
-	return withRetryDelay(commandFailure(words[0], err, cited), delay)
+	return withRetryDelay(fmt.Errorf("%s: %w", words[0], err), delay)
 }
 
 func eventEnvironment(d client.LeasedEvent) (env []string) {
