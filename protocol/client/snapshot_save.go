@@ -17,6 +17,7 @@ import (
 const (
 	webhookBackupsPath  = "/v1/cluster/webhooks"
 	consumerBackupsPath = "/v1/cluster/consumers"
+	webhookDeadPrefix   = "$webhook.dead."
 )
 
 // BackupOptions select what a snapshot contains besides events and policies.
@@ -64,7 +65,8 @@ func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (Backu
 	}
 	// The topics are listed before the webhooks and consumers, so every listed event is either delivered or in a backlog.
 	steps := []func(context.Context) error{
-		b.saveHead, b.saveRevocations, b.saveWhileListing, b.readConsumers, b.readWebhooks, b.saveRemainingEvents, b.saveExpiredEnds,
+		b.saveHead, b.saveRevocations, b.saveWhileListing, b.readConsumers, b.readWebhooks,
+		b.listDeadLetters, b.saveRemainingEvents, b.saveExpiredEnds,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -234,16 +236,40 @@ func (b *backup) saveWhileListing(ctx context.Context) error {
 	}
 }
 
-// saveRemainingEvents reads past the last listed event of each topic. Unless the cluster is empty it reads at least one
-// page, for the dead letters of events that failed since their topic was listed.
+// listDeadLetters finds the dead letters of events that failed between the topic list and the state of their webhook or
+// consumer, since those events are in no backlog.
+func (b *backup) listDeadLetters(ctx context.Context) error {
+	var prefixes []string
+	if len(b.consumers) > 0 {
+		prefixes = append(prefixes, protocol.ConsumerDeadPrefix)
+	}
+	if len(b.webhooks) > 0 {
+		prefixes = append(prefixes, webhookDeadPrefix)
+	}
+	for _, prefix := range prefixes {
+		for after, more := "", true; more; more = after != "" {
+			list, err := b.admin.Topics(ctx, prefix, after, protocol.MaxPageEvents)
+			if err != nil {
+				return err
+			}
+			for i := range list.Topics {
+				b.topics.extend(&list.Topics[i])
+			}
+			after = list.Next
+		}
+	}
+	return nil
+}
+
+// saveRemainingEvents reads past the last listed event of each topic.
 func (b *backup) saveRemainingEvents(ctx context.Context) error {
-	if b.topics.events+b.Events == 0 {
+	if b.topics.events+b.Events == 0 && b.topics.allRead() {
 		return nil
 	}
 	for stalled := 0; ; {
 		after := b.cursor
 		upToDate, err := b.savePage(ctx)
-		if err != nil || upToDate || b.topics.unread == 0 {
+		if err != nil || upToDate || b.topics.allRead() {
 			return err
 		}
 		if stalled++; b.cursor != after {

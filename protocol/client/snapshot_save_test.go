@@ -188,6 +188,24 @@ func TestAConsumerResumesAtTheFirstEventStoredAfterItsStateWasSaved(t *testing.T
 	}
 }
 
+func TestABackupHasTheDeadLetterOfAnEventThatFailedDuringTheList(t *testing.T) {
+	for _, earlier := range []int{0, 1} {
+		const dead = protocol.ConsumerDeadPrefix + "jobs"
+		var s backupSource
+		s.publish(slices.Repeat([]string{dead}, earlier)...)
+		s.publish("a", "b", "c")
+		s.before = func(path string) {
+			if path == consumerBackupsPath && len(s.log) > 3+earlier {
+				s.publish("a", "a", "a", "a", "a", dead, "a", "a", "a")
+			} else if path == "/v1/events" {
+				s.publish("a")
+			}
+		}
+		got, _ := s.backUp(t, BackupOptions{Consumers: true})
+		wantSaved(t, got, fmt.Sprint(dead, "/", earlier+1))
+	}
+}
+
 func TestABackupHasOneEndPerEndedTopic(t *testing.T) {
 	var s backupSource
 	s.end("z.read.early")
