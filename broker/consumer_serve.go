@@ -224,9 +224,10 @@ func (b *Broker) RecordAt(partition uint16, position uint64) (*Record, error) {
 // RecordsAt is [Broker.RecordAt] for the first of some positions: about a megabyte of events, and at least one. An error
 // is about the first position.
 func (b *Broker) RecordsAt(partition uint16, positions []uint64) ([]*Record, error) {
-	list, err := b.ensureReplica(partition).RecordsAt(positions)
-	if err == nil || len(positions) == 0 {
-		return list, err
+	for ; len(positions) != 1; positions = positions[:len(positions)/2] { // until a damaged record is left out, or alone
+		if list, err := b.ensureReplica(partition).RecordsAt(positions); err == nil || len(positions) == 0 {
+			return list, err
+		}
 	}
 	first, err := b.RecordAt(partition, positions[0])
 	if err != nil {
