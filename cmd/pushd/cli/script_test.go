@@ -6,8 +6,10 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strconv"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -19,6 +21,9 @@ func TestMain(m *testing.M) {
 }
 
 func TestScripts(t *testing.T) {
+	if signal.Ignored(syscall.SIGHUP) { // as under nohup; commands inherit an ignored signal, but not a handled one
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
 	url := startNode(t)
 	t.Run("all", func(t *testing.T) { // the node ends after the scripts, which run side by side
 		testscript.Run(t, testscript.Params{
