@@ -191,7 +191,7 @@ other-poller:
 	GOGC=400 PUSHD_POLLER=goroutines $(GOTEST) ./edge
 
 # These check sizes and costs with much data, which is slow under the race detector. make test runs them.
-BULK_TESTS = TopicWithOneEventTakes|LastEventsAreExactForAny|EveryPageEqualsAPlainScan|AHostileAnswer|ProgressCostsLess|AnOutageCostsProbes|AnswersThatNobodyReads|EverySettingWithASecret|UnderAMemoryCap
+BULK_TESTS = TopicWithOneEventTakes|LastEventsAreExactForAny|EveryPageEqualsAPlainScan|AHostileAnswer|ProgressCostsLess|AnOutageCostsProbes|AnswersThatNobodyReads|EverySettingWithASecret|UnderAMemoryCap|ARateLimitedDevice|SlowPushServices.*/(five|slowly)
 RACE_PACKAGES = $$($(SCRIPTS)/race-packages.sh $(PACKAGES))
 # Modules whose code hardly runs are not optimized, which saves compile time.
 RACE = -race $(foreach module,github.com/jackc github.com/miekg github.com/prometheus go.opentelemetry.io google.golang.org golang.org/x/text,'-gcflags=$(module)/...=-N -l -dwarf=false')
