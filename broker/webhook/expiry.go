@@ -53,14 +53,14 @@ func (x *expirer) startIfDue(now time.Time) {
 		return
 	}
 	x.next = now.Add(expiryPeriod)
-	x.lead.startRelief()
 	if tasks := x.plan(); len(tasks) > 0 {
 		x.running = true
 		x.d.spawn(func() { x.run(tasks) })
 	}
 }
 
-// plan lists the readers that may have events to dead-letter. d.mu is held.
+// plan lists the readers that may have events to dead-letter, and starts the filtering and relief of those with open
+// events. d.mu is held.
 func (x *expirer) plan() (tasks []expiryTask) {
 	if x.lead.ctx.Err() != nil || len(x.lead.readers) == 0 {
 		return nil
@@ -76,8 +76,12 @@ func (x *expirer) plan() (tasks []expiryTask) {
 		}
 		return horizons[age]
 	}
+	var busy []*reader // thousands of readers may be idle, so they are visited only once
 	for _, n := range x.lead.readers {
-		x.lead.startFiltering(n)
+		if len(n.Open) > 0 {
+			busy = append(busy, n)
+			x.lead.startFiltering(n)
+		}
 		if !n.scan.isFor(x.policies, n.endpoint.target) {
 			n.scan = nil
 		}
@@ -92,6 +96,7 @@ func (x *expirer) plan() (tasks []expiryTask) {
 			tasks = append(tasks, t)
 		}
 	}
+	x.lead.startRelief(busy)
 	return tasks
 }
 

@@ -11,12 +11,12 @@ import (
 // So that one failing job does not stop a working queue, it is dead-lettered before that.
 
 // startRelief checks the topics with backoffs of the consumers whose progress or log has changed. d.mu is held.
-func (l *leadership) startRelief() {
+func (l *leadership) startRelief(readers []*reader) {
 	if l.relieving || !l.open() {
 		return
 	}
 	failing := map[*reader]map[string]bool{}
-	for _, n := range l.readers {
+	for _, n := range readers {
 		if !n.Leasing || n.Ordered || n.until != 0 || len(n.Waiting) == 0 || n.relieved == l.position {
 			continue
 		}
