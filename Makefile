@@ -75,14 +75,17 @@ deps: ## install the programs that the next two tasks need (Debian, Ubuntu); TIE
 ci: test ## before a merge: make test, then make gates
 	@$(MAKE) gates
 
+# Tests of whole nodes are the slowest under the race detector, so make release-check runs them instead.
+gates: export RACE_WITHOUT = cmd/pushd/(node|cli)$$
 gates: build ## linters, API check, race detector, browsers, proxies, PostgreSQL, the guide and more histories
 	@$(MAKE) -j test-tools gates-in-background
 	@$(MAKE) -j histories other-poller
 	@$(MAKE) race
 
-release-check: ## before a release: installation methods, mixed clusters with every release, and make teeth
+release-check: ## before a release: installation methods, mixed clusters with every release, make race and make teeth
 	cd integration/peers && $(GO) vet ./...
 	PUSHD_CHAOS=long $(GO) test $(ALL_TIERS) -count=1 -timeout 120m -v $(call tests_with,^//go:build release$$)
+	@$(MAKE) race
 	@$(MAKE) teeth
 
 ## Parts of make gates
@@ -192,7 +195,7 @@ other-poller:
 
 # These check sizes and costs with much data, which is slow under the race detector. make test runs them.
 BULK_TESTS = TopicWithOneEventTakes|LastEventsAreExactForAny|EveryPageEqualsAPlainScan|AHostileAnswer|ProgressCostsLess|AnOutageCostsProbes|AnswersThatNobodyReads|EverySettingWithASecret|UnderAMemoryCap|ARateLimitedDevice|SlowPushServices.*/(five|slowly)
-RACE_PACKAGES = $$($(SCRIPTS)/race-packages.sh $(PACKAGES))
+RACE_PACKAGES = $$($(SCRIPTS)/race-packages.sh $(PACKAGES) | grep -vE "$${RACE_WITHOUT:-^$$}")
 # Modules whose code hardly runs are not optimized, which saves compile time.
 RACE = -race $(foreach module,github.com/jackc github.com/miekg github.com/prometheus go.opentelemetry.io google.golang.org golang.org/x/text,'-gcflags=$(module)/...=-N -l -dwarf=false')
 
