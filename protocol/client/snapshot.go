@@ -38,6 +38,21 @@ func (a *Admin) hasWebPush(ctx context.Context) (bool, error) {
 	return len(list.Topics) > 0, err
 }
 
+// eachTopic visits all topics with a prefix, page by page.
+func (a *Admin) eachTopic(ctx context.Context, prefix string, visit func(*protocol.TopicInfo)) error {
+	for after, more := "", true; more; more = after != "" {
+		list, err := a.Topics(ctx, prefix, after, protocol.MaxPageEvents)
+		if err != nil {
+			return err
+		}
+		for i := range list.Topics {
+			visit(&list.Topics[i])
+		}
+		after = list.Next
+	}
+	return nil
+}
+
 func isSaved(selectors []string, topic string) bool {
 	first, _, _ := strings.Cut(topic, ".")
 	return !protocol.IsSystemTopic(topic) || slices.Contains(selectors, first+".**")

@@ -32,17 +32,13 @@ func (s *restorer) matches(topic string) bool {
 // prepareDevices finds the selected topics that have devices, and restores the policy without which devices expire.
 func (s *restorer) prepareDevices(ctx context.Context) error {
 	s.hasDevices = map[string]bool{}
-	for after, more := "", true; more; more = after != "" {
-		list, err := s.admin.Topics(ctx, protocol.WebPushDevicesPrefix, after, protocol.MaxPageEvents)
-		if err != nil {
-			return err
+	err := s.admin.eachTopic(ctx, protocol.WebPushDevicesPrefix, func(t *protocol.TopicInfo) {
+		if owner := strings.TrimPrefix(t.Topic, protocol.WebPushDevicesPrefix); s.matches(owner) {
+			s.hasDevices[owner] = true
 		}
-		for _, t := range list.Topics {
-			if owner := strings.TrimPrefix(t.Topic, protocol.WebPushDevicesPrefix); s.matches(owner) {
-				s.hasDevices[owner] = true
-			}
-		}
-		after = list.Next
+	})
+	if err != nil {
+		return err
 	}
 	isOther := func(p protocol.Policy) bool { return !strings.HasPrefix(p.Pattern, protocol.WebPushDevicesPrefix) }
 	return s.admin.restorePolicies(ctx, slices.DeleteFunc(s.policies, isOther))

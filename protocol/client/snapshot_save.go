@@ -247,15 +247,8 @@ func (b *backup) listDeadLetters(ctx context.Context) error {
 		prefixes = append(prefixes, webhookDeadPrefix)
 	}
 	for _, prefix := range prefixes {
-		for after, more := "", true; more; more = after != "" {
-			list, err := b.admin.Topics(ctx, prefix, after, protocol.MaxPageEvents)
-			if err != nil {
-				return err
-			}
-			for i := range list.Topics {
-				b.topics.extend(&list.Topics[i])
-			}
-			after = list.Next
+		if err := b.admin.eachTopic(ctx, prefix, b.topics.extend); err != nil {
+			return err
 		}
 	}
 	return nil
