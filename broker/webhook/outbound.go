@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/internal/egress"
+	"github.com/pushd/pushd/broker/internal/progress"
 )
 
 // CheckAllowHosts returns an error unless the list is a valid [Options.AllowHosts].
@@ -33,6 +34,9 @@ func CheckURL(d *Dispatcher, text string) error { return d.checkURL(text, "") }
 func RetryAfter(h http.Header, now time.Time) time.Duration {
 	return parseRetryAfter(h.Get("Retry-After"), now)
 }
+
+// Backoff returns how long a webhook or consumer waits after a number of failed attempts, without jitter.
+func Backoff(attempts int) time.Duration { return progress.Backoff(attempts) }
 
 // guardOf returns the guard for the webhooks of an owner. The allow list applies only to those without one.
 func (d *Dispatcher) guardOf(owner string) egress.Guard {

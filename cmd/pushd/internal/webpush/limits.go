@@ -37,8 +37,6 @@ const (
 // Retries.
 const (
 	retryAttempts = 8
-	firstBackoff  = 2 * time.Second // as that of consumers
-	maxBackoff    = 6 * time.Hour   // likewise
 	retryMaxAge   = "72h"
 	retryShards   = 16        // topics per push service
 	retryEvents   = 1_000_000 // per topic

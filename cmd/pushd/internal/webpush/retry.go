@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -41,7 +42,8 @@ func (s *Service) enqueue(j *job, d *device, m *message, a attempt) error {
 	p := pending{message: *m, device: d.ID, result: a.result, failure: a.failure}
 	delay := a.retryAfter
 	if delay == 0 && a.result == failed {
-		delay = firstBackoff*4/5 + rand.N(firstBackoff*2/5)
+		first := webhook.Backoff(1)
+		delay = first*4/5 + rand.N(first*2/5)
 	}
 	if delay > 0 {
 		p.notBefore = s.o.Now().Add(delay)
@@ -122,20 +124,11 @@ func (s *Service) retry(j *job) verdict {
 	v := s.retryPending(j, &p)
 	if v.failure != "" {
 		v.failure = fmt.Sprintf("device %s of topic %s: %s", p.device, p.topic, v.failure)
-		if left := p.timeLeft(s.o.Now()); left < cmp.Or(v.delay, backoffAfter(j.event.Attempt)) {
+		if left := p.timeLeft(s.o.Now()); left < cmp.Or(v.delay, webhook.Backoff(j.event.Attempt)) {
 			v.delay = max(left, time.Millisecond) // then it is dead-lettered
 		}
 	}
 	return v
-}
-
-// backoffAfter returns how long a consumer waits after a failed attempt, without its jitter.
-func backoffAfter(attempt int) time.Duration {
-	delay := firstBackoff
-	for ; attempt > 1 && delay < maxBackoff; attempt-- {
-		delay *= 3
-	}
-	return min(delay, maxBackoff)
 }
 
 // standsForFailure reports whether a lease only repeats the failure that p records. An event cannot be published with a
