@@ -24,7 +24,7 @@ func RequireCurrent(ctx context.Context, current bool, what string) error {
 	if current || ctx.Value(allowStale{}) != nil {
 		return nil
 	}
-	return protocol.NoLeader.Errorf("this node cannot confirm with a quorum that its %s are current; retry, use another node, or read this node's state with stale=1 in the URL of a GET (snapshot save: --stale)", what)
+	return protocol.NoLeader.Errorf("this node cannot confirm with a quorum that its %s are current; retry, use another node, or read this node's state with stale=1 in the URL of a GET (pushctl: --stale)", what)
 }
 
 // CaughtUp returns the partitions whose replicas on this node have everything that was acknowledged before the given

@@ -156,7 +156,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "A consumer's backlog is approaching its topic's retention"
+          summary: "A consumer's backlog is about to expire, or its topic is nearly or completely full"
           description: "'pushctl consumers' shows which. Fix or add workers, or raise the retention with 'pushctl policies set'."
       - alert: PushdConsumerStalled
         expr: max by (job, consumer) (pushd_consumer_oldest_age_seconds) > 900
