@@ -114,10 +114,11 @@ race: ## run the quick tests of concurrent packages under the race detector; nee
 ## Search for bugs
 
 SEED := $(shell date +%s)
-chaos: ## inject faults for hours, and enforce deadlines on real processes; SEED=N repeats a run
+HISTORIES ?= 10000
+chaos: ## inject faults, enforce deadlines on real processes, and simulate HISTORIES (10000) clusters for hours; SEED=N repeats a run
 	PUSHD_SEED=$(SEED) PUSHD_CHAOS=long $(GO) test -tags ci -count=1 -parallel 1 -timeout 120m -v \
 		$(call tests_with,longChaos\(\)|startWatch\(\),integration)
-	cd cmd/pushd/node && PUSHD_SEED=$(SEED) PUSHD_SEEDS=10000 $(GO) test -count=1 -timeout 300m -run Survive
+	cd cmd/pushd/node && PUSHD_SEED=$(SEED) PUSHD_SEEDS=$(HISTORIES) $(GO) test -count=1 -timeout 12h -run Survive
 	PUSHD_SEED=$(SEED) $(GO) test -count=1 -timeout 20m -run PowerCuts ./raftstore
 	PUSHD_CHAOS=long $(GO) test -count=1 -timeout 20m -run Chaos ./cluster/presence
 	PUSHD_SEED=$(SEED) PUSHD_HISTORIES=10000 $(GO) test -count=1 -timeout 30m -run 'Histories$$' ./broker/internal/gaptest
