@@ -26,6 +26,9 @@ func TestMain(m *testing.M) {
 	if config := os.Getenv(stormVariable); config != "" {
 		os.Exit(serveStorm(config))
 	}
+	if cpu := os.Getenv(awakeVariable); cpu != "" {
+		os.Exit(spin(cpu))
+	}
 	if baselineBinary != "" {
 		if err := denyIOUring(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -33,7 +36,7 @@ func TestMain(m *testing.M) {
 		}
 	}
 	if pushdBinary = os.Getenv("PUSHD_BINARY"); pushdBinary != "" {
-		os.Exit(m.Run())
+		os.Exit(runAwake(m))
 	}
 	os.Exit(buildAndRun(m))
 }
@@ -52,5 +55,15 @@ func buildAndRun(m *testing.M) int {
 		fmt.Fprintf(os.Stderr, "building pushd: %v\n%s", err, out)
 		return 1
 	}
+	return runAwake(m)
+}
+
+func runAwake(m *testing.M) int {
+	stop, err := keepAwake()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	defer stop()
 	return m.Run()
 }
