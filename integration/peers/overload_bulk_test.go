@@ -1,13 +1,13 @@
 package peers
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,13 +18,14 @@ import (
 )
 
 const (
-	snapshotTopics = 333_000
-	snapshotIDs    = 1_000_000 // as many as a partition remembers
-	snapshotRate   = 10_000    // events per second
-	snapshotBatch  = 100
-	snapshotFor    = 25 * time.Second
-	bareSyncRate   = 50 // per second
-	bulkLimit      = 5 * time.Minute
+	snapshotTopics     = 333_000
+	snapshotIDs        = 1_000_000 // as many as a partition remembers
+	snapshotRate       = 10_000    // events per second
+	snapshotBatch      = 100
+	snapshotPublishers = 32
+	snapshotFor        = 25 * time.Second
+	bareSyncRate       = 50 // per second
+	bulkLimit          = 5 * time.Minute
 )
 
 var (
@@ -37,21 +38,13 @@ var (
 func runSnapshots(t *trial) {
 	disk := newSlowDisk(t.B, t.TempDir())
 	node := t.start(agentOptions{dataDir: disk.dir + "/data", flags: []string{"--partitions", "1"}})
-	c, topics := node.client(t.B), t.scaled(snapshotTopics)
-	publish := func(first, n int, data []byte) error {
-		events := make([]client.Event, n)
-		for i := range events {
-			events[i] = client.Event{Topic: itemTopic((first + i) % topics), ContentType: "text/plain", Data: data}
-		}
-		_, err := c.PublishBatch(t.Context(), events)
-		return err
-	}
-	inParallel(t.B, t.scaled(snapshotIDs/datasetBatch), 4, func(batch int) error { return publish(batch*datasetBatch, datasetBatch, []byte("x")) })
-	data, batches := bytes.Repeat([]byte("x"), 1000), t.scaled(int(snapshotFor/time.Second)*snapshotRate/snapshotBatch)
+	publish := newBulkPublisher(t, node, t.scaled(snapshotTopics)).publish
+	inParallel(t.B, t.scaled(snapshotIDs/datasetBatch), 4, func(batch int) error { return publish(batch*datasetBatch, datasetBatch, "x") })
+	data, batches := strings.Repeat("x", 1000), t.scaled(int(snapshotFor/time.Second)*snapshotRate/snapshotBatch)
 	var took time.Duration
 	t.measure([]*agent{node}, func() {
 		began := time.Now()
-		inParallel(t.B, batches, 32, func(batch int) error {
+		inParallel(t.B, batches, snapshotPublishers, func(batch int) error {
 			time.Sleep(time.Until(began.Add(time.Duration(batch) * snapshotBatch * time.Second / snapshotRate)))
 			return publish(batch*snapshotBatch, snapshotBatch, data)
 		})
