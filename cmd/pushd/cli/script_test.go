@@ -21,9 +21,11 @@ func TestMain(m *testing.M) {
 }
 
 func TestScripts(t *testing.T) {
-	if signal.Ignored(syscall.SIGHUP) { // as under nohup; commands inherit an ignored signal, but not a handled one
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
-	}
+	// Under nohup, commands inherit an ignored SIGHUP, but not a handled one. signal.Ignored cannot tell whether this
+	// is needed, because it stays false once another test has handled the signal.
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	t.Cleanup(func() { signal.Stop(hangups) })
 	url := startNode(t)
 	t.Run("all", func(t *testing.T) { // the node ends after the scripts, which run side by side
 		testscript.Run(t, testscript.Params{
