@@ -57,13 +57,18 @@ func postItems(node *agent, from, to int) error {
 	for i := from; i < to; i++ {
 		body = fmt.Appendf(body, "{\"topic\":\"%s\",\"data\":\"%s\"}\n", itemTopic(i), data)
 	}
-	resp, err := http.Post("http://"+node.addr+"/v1/events", "application/x-ndjson", bytes.NewReader(body))
+	return postBatch(http.DefaultClient, node, body)
+}
+
+// postBatch publishes lines of JSON, and fails unless every event is stored.
+func postBatch(c *http.Client, node *agent, body []byte) error {
+	resp, err := c.Post("http://"+node.addr+"/v1/events", "application/x-ndjson", bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	if err == nil && (resp.StatusCode/100 != 2 || bytes.Contains(text, []byte(`"error"`))) {
+	if err == nil && (resp.StatusCode != http.StatusOK || bytes.Contains(text, []byte(`"error"`))) {
 		err = fmt.Errorf("publish a batch: %s: %.200s", resp.Status, text)
 	}
 	return err
