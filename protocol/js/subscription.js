@@ -2,7 +2,7 @@ import { Filter } from "./filter.js";
 import { startPosition, warnOnce } from "./input.js";
 import { SIGNATURES } from "./signatures.js";
 import { readPage, readPages, readPushes, readStream } from "./transports.js";
-import { PushdError, decode, onAbort, query, reconnectPause, sleep, temporary } from "./wire.js";
+import { PushdError, decode, newID, onAbort, query, reconnectPause, sleep, temporary } from "./wire.js";
 
 /** @import { Client, Gap, Member, Presence, PushdEvent, State, SubscribeOptions, Transport } from "./pushd.js" */
 /** @import { SharedStream } from "./shared.js" */
@@ -81,6 +81,8 @@ export class Subscription {
   constructor(client, ...args) {
     const [topics, options] = SIGNATURES.subscribe(args);
     if (options.onPresence && !options.presence) warnOnce("subscribe: onPresence is never called without presence; add presence: {} to join, or presence: { watch: true }");
+    // Polls need an id, and a reconnect needs the same one. A token's sub replaces it.
+    options.presence &&= { ...options.presence, member: options.presence.member || `anonymous-${newID()}` };
     this.client = client;
     /** @type {string[]} */
     this.topics = topics;

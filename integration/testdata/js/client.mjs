@@ -131,3 +131,22 @@ test("a load that returns a Response is an error", async () => {
   assert.match(String(live.snapshot.error), want);
   assertLogged(want);
 });
+
+test("a member without an id joins on every transport, and keeps its id when it falls back or reconnects", async () => {
+  class Blocked extends WebSocket {
+    constructor(address, protocols) { super(String(address).replace("/v1/events", "/blocked"), protocols); }
+  }
+  const blocked = new Client({ url, WebSocket: Blocked });
+  for (const via of ["ws", "sse", "longpoll", "poll", undefined]) {
+    const topic = `guests.${via}`, members = async () => (await client.presence(topic)).members ?? [];
+    const subscription = (via ? client : blocked).subscribe(topic, { via, presence: {}, onError() {} });
+    await until(() => subscription.state !== "connecting");
+    assert.deepEqual([subscription.error, subscription.via], [undefined, via ?? "sse"]);
+    await until(async () => (await members()).length > 0);
+    const [{ id }] = await members();
+    subscription.setStatus("back"); // over HTTP, with a new request
+    await until(async () => (await members()).some((member) => member.status === "back"));
+    assert.deepEqual((await members()).map((member) => member.id), [id], topic);
+  }
+  blocked.close();
+});
