@@ -382,11 +382,7 @@ func TestFiveDaysOfFailureDisable(t *testing.T) {
 		if got := c.get(w.ID); got.State != protocol.WebhookDisabled || !strings.Contains(got.StateReason, "five days") {
 			t.Errorf("after: %s (%s), want disabled", got.State, got.StateReason)
 		}
-		var kinds []string
-		for _, e := range c.read(stateTopic) {
-			kinds = append(kinds, strings.TrimPrefix(e.Type, "pushd.webhook."))
-		}
-		wantStrings(t, "told", kinds, []string{stateFailing, stateDead, stateDisabled})
+		wantStrings(t, "told", c.toldStates(), []string{stateFailing, stateDead, stateDisabled})
 	})
 }
 

@@ -34,9 +34,25 @@ const (
 	stateGap       = "gap"
 )
 
-// notify publishes an event about an endpoint, at most once in an hour for the whole cluster. d.mu is held.
-func (d *Dispatcher) notify(e *endpoint, kind string, at time.Time, detail map[string]any) {
-	d.notifyOnce(e, kind, fmt.Sprintf("%s/%s/%d", e.hook.ID, kind, at.Unix()/3600), detail)
+// notifyFailing announces an outage that has lasted long enough. The event's id is the hour, so that the nodes
+// announce an outage once, and a second outage in that hour waits for the next. d.mu is held.
+func (d *Dispatcher) notifyFailing(e *endpoint, r *result) {
+	since, hour := time.UnixMilli(e.failing), uint64(r.at.Unix()/3600)
+	if e.failing == 0 || e.notified || r.at.Sub(since) < failingEvent || hour == e.failingHour {
+		return
+	}
+	e.notified, e.failingHour = true, hour
+	d.notifyOnce(e, stateFailing, stateID(e.hook, stateFailing, hour), map[string]any{"since": since.UTC(), "error": r.reason})
+}
+
+// notifyRecovered announces the end of the outage that was announced last. d.mu is held.
+func (d *Dispatcher) notifyRecovered(e *endpoint) {
+	d.notifyOnce(e, stateRecovered, stateID(e.hook, stateRecovered, e.failingHour), nil)
+}
+
+// stateID returns the id of an event about a webhook. occasion tells the events of one kind apart.
+func stateID(hook *catalog.Webhook, kind string, occasion uint64) string {
+	return fmt.Sprintf("%s/%s/%d", hook.ID, kind, occasion)
 }
 
 // notifyOnce publishes an event about an endpoint under an id. If another node publishes the same one, it is stored
@@ -198,7 +214,7 @@ func (d *Dispatcher) disable(e *endpoint, reason string) {
 		return
 	}
 	e.stopping = true
-	d.notifyOnce(e, stateDisabled, fmt.Sprintf("%s/%s/%d", e.hook.ID, stateDisabled, e.hook.Revision), map[string]any{"reason": reason})
+	d.notifyOnce(e, stateDisabled, stateID(e.hook, stateDisabled, e.hook.Revision), map[string]any{"reason": reason})
 	id, url := e.hook.ID, e.hook.Spec.URL
 	d.spawn(func() {
 		for {

@@ -66,7 +66,7 @@ func (d *Dispatcher) noteAnswer(j job, record *broker.Record, r *result) (given 
 			delete(e.gaps, r.gap.Topic)
 		}
 		if e.noteSuccess(r.at, it) {
-			d.notify(e, stateRecovered, r.at, nil)
+			d.notifyRecovered(e)
 		}
 	} else {
 		count.Failed = 1
@@ -101,10 +101,7 @@ func (d *Dispatcher) noteFailure(j job, r *result) (given string) {
 		it.Attempts++
 	}
 	it.Next = r.at.Add(r.took + jitter(progress.Backoff(max(it.Attempts, 1)))).UnixMilli()
-	if e.failing != 0 && !e.notified && r.at.Sub(time.UnixMilli(e.failing)) >= failingEvent {
-		e.notified = true
-		d.notify(e, stateFailing, r.at, map[string]any{"since": time.UnixMilli(e.failing).UTC(), "error": r.reason})
-	}
+	d.notifyFailing(e, r)
 	switch {
 	case r.verdict == gone:
 		d.disable(e, "the endpoint returned "+r.reason)

@@ -66,10 +66,10 @@ func (v *verification) verify() {
 	case c.reason != "":
 		e.noteError(d.now(), "handshake: "+c.reason)
 		if err == nil {
-			d.notify(e, stateDisabled, d.now(), map[string]any{"reason": c.reason})
+			d.notifyOnce(e, stateDisabled, stateID(hook, stateDisabled, hook.Revision), map[string]any{"reason": c.reason})
 		}
 	case err == nil:
-		d.notify(e, stateVerified, d.now(), nil)
+		d.notifyOnce(e, stateVerified, stateID(hook, stateVerified, hook.Revision), nil)
 	}
 }
 
