@@ -3,7 +3,6 @@ package integration
 import (
 	"bytes"
 	"fmt"
-	"net/http"
 	"testing"
 	"time"
 
@@ -65,9 +64,6 @@ func (l *scaleLoad) publishJobs(topic string, n uint64) {
 		for last := min(n, next+999); next <= last; next++ {
 			fmt.Fprintf(&batch, `{"topic":%q,"content_type":"text/plain","data":"%-200d"}`+"\n", topic, next)
 		}
-		status, response, err := l.node.do(l.b.Context(), http.MethodPost, "/v1/events", batch.String(), "Content-Type", "application/x-ndjson")
-		if err != nil || status != http.StatusOK {
-			l.b.Fatalf("publish: %d, %v: %.300s", status, err, response)
-		}
+		l.publishLines(batch.String())
 	}
 }

@@ -105,6 +105,14 @@ func (l *scaleLoad) publish(n int, topic func(int) string) {
 	}
 }
 
+// publishLines stores a batch with one event on each line.
+func (l *scaleLoad) publishLines(batch string) {
+	status, response, err := l.node.do(l.b.Context(), http.MethodPost, "/v1/events", batch, "Content-Type", "application/x-ndjson")
+	if err != nil || status != http.StatusOK || bytes.Contains(response, []byte(`"error"`)) {
+		l.b.Fatalf("publish: %d, %v: %.300s", status, err, response)
+	}
+}
+
 // subscribe sends n commands over WebSockets, so many on each, and waits for their confirmations.
 func (l *scaleLoad) subscribe(path string, n, each int, command func(int) string) {
 	for i := range n {
