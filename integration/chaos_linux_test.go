@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -121,9 +122,26 @@ func newChaos(t *testing.T) *chaos {
 	}
 	serveAll(l.nodes)
 	l.waitWhole()
+	for _, p := range l.nodes {
+		p.waitForHolds()
+	}
 	c := &chaos{lab: l, history: history, seed: seed, chance: rand.New(rand.NewPCG(seed, 1)), story: oracle.NewTimeline(), mends: map[int]func(){}, starved: map[int]chan struct{}{}, losing: map[int]bool{}}
 	t.Cleanup(func() { c.tell(seed) })
 	return c
+}
+
+// waitForHolds waits until a node that started on older data keeps unfinished events, which the witness relies on. After
+// a stop of all nodes, an upgrade takes seconds to complete.
+func (p *process) waitForHolds() {
+	p.t.Helper()
+	const policy = "/v1/policies/upgrade.probe"
+	p.wait("the end of the upgrade", func() error {
+		if status, answer := p.ask(http.MethodPut, policy, `{"when_full":"reject"}`); status >= 300 {
+			return fmt.Errorf("%d: %s", status, answer)
+		}
+		return nil
+	})
+	p.change(http.MethodDelete, policy, "")
 }
 
 func (c *chaos) startWitness() {
