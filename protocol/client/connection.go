@@ -213,6 +213,9 @@ func (s *Subscription) failed(ctx context.Context, err error) error {
 	case final(err) && !(s.proven && fromProxy(err)):
 		return err
 	case s.client.gaveUp(s.started, s.failures):
+		if errors.Is(err, ErrUnreachable) {
+			return err
+		}
 		return fmt.Errorf("%w: %s: %w", ErrUnreachable, s.server, err)
 	}
 	if s.options.OnDisconnect != nil {

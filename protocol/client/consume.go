@@ -89,7 +89,7 @@ func (c *Client) Consume(ctx context.Context, name string, handler Handler, o Co
 	err := w.run(ctx, pulling, func(d LeasedEvent) { handlers.Go(func() { w.process(detached, d) }) })
 	handlers.Wait()
 	if err == nil && !w.worked && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return cmp.Or(w.refusal, fmt.Errorf("%w: none served a pull in time", ErrUnreachable))
+		return cmp.Or(w.refusal, w.unreached, fmt.Errorf("%w: none served a pull in time", ErrUnreachable))
 	}
 	return cmp.Or(err, w.unsettled)
 }
@@ -104,6 +104,7 @@ type worker struct {
 	busy      chan struct{} // one element per event that is requested, running or being settled
 	worked    bool          // a pull has succeeded; belongs to run
 	refusal   error         // the last error that a server returned for a pull; belongs to run
+	unreached error         // why the last connection failed, unless it timed out; belongs to run
 	unlabeled time.Time     // until when pulls omit the label, because a server has refused it; belongs to run
 
 	ack, nack, extend settleQueue
@@ -169,12 +170,14 @@ func (w *worker) pull(ctx context.Context, timeout time.Duration, server string,
 	return readPulled(w.client.askRenewing(ctx, timeout, server, pullRequest(w.name, o)))
 }
 
-// noteFailure records a refusal. A node without a quorum is slow to refuse, and must not be taken for a missing server.
+// noteFailure records why a pull failed. A node without a quorum is slow to refuse, and must not be taken for a missing server.
 func (w *worker) noteFailure(ctx context.Context, server string, err error) {
 	if _, refused := errors.AsType[*protocol.Error](err); refused {
 		w.refusal = err
 	} else if _, silent := errors.AsType[*silentServer](err); silent && !w.client.reached.Load() {
 		_, _ = w.client.ask(ctx, w.client.options.Timeout, server, request{method: http.MethodGet, path: "/livez"}) // sets reached
+	} else if errors.Is(err, ErrUnreachable) && !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		w.unreached = err
 	}
 }
 

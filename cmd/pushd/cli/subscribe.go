@@ -127,6 +127,8 @@ func subscribe(ctx context.Context, cl *client.Client, o client.SubscribeOptions
 	o.OnDisconnect = func(err error) {
 		if refusal, ok := errors.AsType[*protocol.Error](err); ok {
 			reason = refusal
+		} else if errors.Is(reason, client.ErrUnreachable) && errors.Is(err, client.ErrUnreachable) && !errors.Is(err, context.DeadlineExceeded) {
+			reason = err // such as an untrusted certificate
 		}
 	}
 	sub, err := cl.Subscribe(ctx, o)

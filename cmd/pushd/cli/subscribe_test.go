@@ -1,11 +1,16 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -54,5 +59,33 @@ func TestSubscribeWarnsOnlyOfANodeThatIsNotCurrent(t *testing.T) {
 		}
 		cl.Close()
 		server.Close()
+	}
+}
+
+func TestATimeoutKeepsTheReasonWhyNoServerWasReached(t *testing.T) {
+	cause := errors.New("the certificate is not trusted")
+	for name, wait := range map[string]func(context.Context, *client.Client) error{
+		"subscribe": func(ctx context.Context, cl *client.Client) error {
+			_, err := subscribe(ctx, cl, client.SubscribeOptions{Topics: []string{"a"}})
+			return err
+		},
+		"consume": func(ctx context.Context, cl *client.Client) error {
+			return cl.Consume(ctx, "jobs", func(context.Context, client.LeasedEvent) error { return nil }, client.ConsumeOptions{OnError: func(error) {}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cl, err := client.New(client.Options{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, cause }})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer cl.Close()
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if err := wait(ctx, cl); !errors.Is(err, cause) || exitCode(err) != exitUnreachable {
+					t.Errorf("got %v, want an unreachable server and the cause", err)
+				}
+			})
+		})
 	}
 }
