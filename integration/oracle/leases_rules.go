@@ -42,7 +42,7 @@ func (l *Leases) wrongResponse(d *delivery, a *Lease, s Settlement, later []*Lea
 		return ""
 	case slices.ContainsFunc(d.leases, func(b *Lease) bool { return b.Began.After(s.Ended) }):
 		return "returned after its acknowledgement"
-	case live && d.dead:
+	case live && d.dead && !slices.ContainsFunc(d.leases, (*Lease).mayBeHalfBuried):
 		return "was dead-lettered although it was acknowledged in time"
 	case len(later) > 0 && !d.dead && !l.Lossy && !later[len(later)-1].sentBy(s.Ended, Ack):
 		return "was acknowledged with a stale receipt, or returned after its acknowledgement"
@@ -93,4 +93,13 @@ func (a *Lease) sentBy(at time.Time, verbs ...Verb) bool {
 func (a *Lease) mayBeAcked() bool {
 	n := len(a.settlements)
 	return n > 0 && a.settlements[n-1].Verb == Ack && a.settlements[n-1].Outcome != Refused
+}
+
+// mayBeHalfBuried reports whether a nack as dead may have stored the dead letter without finishing the event. Those are
+// two entries, and a leader can fail between them.
+func (a *Lease) mayBeHalfBuried() bool {
+	ended := func(outcome Outcome) bool {
+		return slices.ContainsFunc(a.settlements, func(s Settlement) bool { return s.Verb == Bury && s.Outcome == outcome })
+	}
+	return ended(Unknown) && !ended(Stored)
 }
