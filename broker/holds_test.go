@@ -91,6 +91,7 @@ func TestDefaultLimitsRemoveOnlyFinishedEventsAtTheNextPublish(t *testing.T) {
 
 		f.finish(1, 16_000, 5_000)
 		time.Sleep(time.Second)
+		synctest.Wait() // housekeeping wakes at this very moment, and must not remove what the publish leaves
 		f.wantFirst("jobs", 1)
 		f.add("jobs", 1)
 		if first := f.p.List("jobs", "", "", 1)[0].FirstOffset; first > 1_000 {
