@@ -77,7 +77,7 @@ func (c *chaos) FailWrites(i int) (mend func()) {
 			limit(unix.RLIM_INFINITY)
 			if err := p.check("/livez"); err != nil && !p.hasEnded() {
 				c.wrong(fmt.Errorf("%s has neither served nor exited for %v since its disk failed: %w", p.name, failedWriteExit, err))
-				c.Crash(i)
+				c.dumpStacks(i)
 			}
 		}
 		c.Start(i)
@@ -85,6 +85,18 @@ func (c *chaos) FailWrites(i int) (mend func()) {
 }
 
 const failedWriteExit = 20 * time.Second
+
+// dumpStacks ends a node that hangs, and logs where it does. The next start would discard its output.
+func (c *chaos) dumpStacks(i int) {
+	p := c.nodes[i]
+	p.send(syscall.SIGQUIT)
+	select {
+	case <-p.exited:
+	case <-time.After(failedWriteExit):
+	}
+	c.Crash(i)
+	c.t.Logf("log of %s, which hung:\n%s", p.name, p.stderr)
+}
 
 // Freeze stops the process, which then has no time either.
 func (c *chaos) Freeze(i int) { c.nodes[i].send(syscall.SIGSTOP) }

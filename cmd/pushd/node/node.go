@@ -73,7 +73,8 @@ type Node struct {
 	reloaded atomic.Pointer[Config] // nil: the settings are those of the start
 	readKeys chan struct{}          // capacity 1: read the key file now
 
-	fatal  chan error // capacity 1: why the node can't go on
+	fatal  chan error    // capacity 1: why the node can't go on
+	failed chan struct{} // closed once health.failure is set
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	once   sync.Once // guards the stop
@@ -96,15 +97,38 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	log, recent := keepRecent(cfg.Log)
-	n := &Node{cfg: cfg, dir: dir, log: log, recent: recent, fatal: make(chan error, 1), readKeys: make(chan struct{}, 1), clock: clock.New(cfg.wallClock())}
+	n := &Node{cfg: cfg, dir: dir, log: log, recent: recent, fatal: make(chan error, 1), failed: make(chan struct{}), readKeys: make(chan struct{}, 1), clock: clock.New(cfg.wallClock())}
 	run, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
-	if err := n.open(ctx, run); err != nil {
-		n.close()
+	if err := n.openOrAbandon(ctx, run); err != nil {
 		return nil, err
 	}
 	n.wg.Go(func() { n.control.CheckPartitions(run, askedPartitions) })
 	return n, nil
+}
+
+// openOrAbandon is open, but gives up soon after the node has failed. Whoever waits for a write to a failed log waits
+// until the node stops, and nothing stops a node that has not started. See also [Node.stopOrAbandon].
+func (n *Node) openOrAbandon(ctx, run context.Context) error {
+	opened := make(chan error, 1)
+	go func() {
+		err := n.open(ctx, run)
+		if err != nil {
+			n.close()
+		}
+		opened <- err
+	}()
+	select {
+	case err := <-opened:
+		return err
+	case <-n.failed:
+	}
+	select {
+	case err := <-opened:
+		return err
+	case <-time.After(stopGrace):
+		return *n.health.failure.Load()
+	}
 }
 
 // open starts the parts of the node from the bottom up.
@@ -251,6 +275,7 @@ func (n *Node) GossipAddr() string { return n.gossip.Self().GossipAddr }
 func (n *Node) fail(err error) {
 	if !errors.Is(err, control.ErrRemoved) && n.health.failure.CompareAndSwap(nil, &err) {
 		n.log.Error("this node cannot continue and is stopping", "err", err)
+		close(n.failed)
 	}
 	select {
 	case n.fatal <- err:
