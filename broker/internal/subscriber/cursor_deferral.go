@@ -54,7 +54,7 @@ func (c *partitionCursor) isRemote() bool {
 }
 
 func (c *partitionCursor) isAheadOf(p *replica.Replica) bool {
-	return p.Lacks(c.owed(), c.newestStart()) && !c.reader.hub.node.Leads(c.partition)
+	return p.Lacks(c.owed(), c.newestStart()) && !c.reader.hub.node.Leads(c.partition) || c.wouldGetHistory(p)
 }
 
 // needsReplica reports whether a feed lacks the knowledge for the cursor's next read.

@@ -27,6 +27,28 @@ type preparation struct {
 type lateStart struct {
 	cancel  context.CancelFunc
 	current atomic.Bool
+	acked   map[uint16]uint64 // by partition, a position that no start may precede; written before starts are allowed
+}
+
+// noteAcked records the positions that the leaders have just confirmed. l may be nil.
+func (l *lateStart) noteAcked(h *Hub, partitions []uint16) {
+	if l == nil {
+		return
+	}
+	l.acked = make(map[uint16]uint64, len(partitions))
+	for _, id := range partitions {
+		l.acked[id] = h.node.Leaders.Acked.Get(id)
+	}
+}
+
+// wouldGetHistory reports whether a start in the local replica would give older events to a reader that may not read
+// them. The preparation has not waited for a replica that began to serve after it.
+func (c *partitionCursor) wouldGetHistory(p *replica.Replica) bool {
+	prepared := c.reader.preparation
+	if c.start == nil || prepared == nil || prepared.late == nil {
+		return false
+	}
+	return prepared.allowsStart() && !p.HasReached(prepared.late.acked[c.partition])
 }
 
 // allowsStart reports whether starts can become positions.
@@ -38,6 +60,13 @@ func (p *preparation) allowsStart() bool {
 func (p *preparation) cancel() {
 	if p != nil && p.late != nil {
 		p.late.cancel()
+	}
+}
+
+// release frees what only starts need.
+func (p *preparation) release() {
+	if p.starts = nil; p.late != nil {
+		p.late.acked = nil
 	}
 }
 
@@ -93,7 +122,9 @@ func (r *readState) prepare() {
 	}
 	if s.hub.node.Go(func() {
 		defer preparation.cancel()
-		preparation.certain = s.hub.AwaitAcked(ctx, partitions)
+		if preparation.certain = s.hub.AwaitAcked(ctx, partitions); preparation.certain {
+			preparation.late.noteAcked(s.hub, partitions)
+		}
 		for _, c := range scans {
 			if p := s.hub.node.Local(c.partition); p != nil {
 				preparation.starts[c.partitionCursor] = p.FindStart(c.from, c.selectors)
@@ -102,6 +133,7 @@ func (r *readState) prepare() {
 		close(preparation.done)
 		s.Wake()
 		if !preparation.allowsStart() && s.hub.AwaitCurrent(ctx, partitions, preparation.arrived) {
+			preparation.late.noteAcked(s.hub, partitions)
 			preparation.late.current.Store(true)
 			s.Wake()
 		}

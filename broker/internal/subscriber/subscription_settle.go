@@ -97,6 +97,9 @@ func (s *Subscription) awaitCursors(ctx context.Context) {
 
 // requestRemote sends the requests of cursors that neither a local replica nor a feed can serve, and returns them.
 func (r *readState) requestRemote() (requests []*fetch) {
+	if r.options.has(onlyNew) && !r.isPrepared() {
+		return nil // without the leader's position, a stale replica or feed would fix the start in the past
+	}
 	for i, c := range r.cursors {
 		// A later cursor of a partition is merged before it is read, which would discard its response.
 		later := c.start == nil && i > 0 && r.cursors[i-1].partition == c.partition

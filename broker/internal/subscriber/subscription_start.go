@@ -149,7 +149,7 @@ func (r *readState) begin(wait bool) bool {
 	}
 	if all {
 		if r.begun = true; r.preparation != nil {
-			r.preparation.starts = nil
+			r.preparation.release()
 		}
 		alignStarts(r.cursors)
 		r.mergeCursors()
@@ -166,7 +166,7 @@ func (c *partitionCursor) begin(wait bool) bool {
 	if c.start == nil {
 		return true
 	}
-	if p := r.hub.node.Local(c.partition); p != nil {
+	if p := r.hub.node.Local(c.partition); p != nil && !c.wouldGetHistory(p) {
 		c.cancelFetch()
 		if !isPrepared {
 			prepared, isPrepared = c.findStart(p, wait)
