@@ -92,6 +92,16 @@ func (a *Acks) SentBy(topic string, at time.Time) uint64 {
 	return uint64(n)
 }
 
+// ackedAt returns when an offset was acknowledged, or the zero time.
+func (a *Acks) ackedAt(topic string, offset uint64) time.Time {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if acked := a.of(topic).acked; 0 < offset && offset <= uint64(len(acked)) {
+		return acked[offset-1]
+	}
+	return time.Time{}
+}
+
 func (a *Acks) deletedBefore(topic string, at time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -109,7 +119,8 @@ func (a *Acks) names() []string {
 func (a *Acks) CheckOnlyNew(subscribed time.Time, p Page) error {
 	for _, it := range p.Items {
 		if old := a.AckedBefore(it.Topic, subscribed); !it.Gap && it.To <= old {
-			return fmt.Errorf("%s gave offset %d of %s to a subscriber without hist, which subscribed after offset %d was acknowledged", p.Node, it.To, it.Topic, old)
+			return fmt.Errorf("%s gave offset %d of %s to a subscriber without hist, which subscribed %v after its acknowledgement, when offset %d was the last acknowledged",
+				p.Node, it.To, it.Topic, subscribed.Sub(a.ackedAt(it.Topic, it.To)), old)
 		}
 	}
 	return nil

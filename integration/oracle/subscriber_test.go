@@ -85,7 +85,7 @@ func TestTopicsThatKeepEverythingHaveNoGapsAndPagesMoveTheCursor(t *testing.T) {
 func TestStaleStateIsFound(t *testing.T) {
 	acks, kept := acksOf("t.a"), []string{"t.a"}
 	wantVerdict(t, "a new event", acks.CheckOnlyNew(at(14), pageOf(20, "4")), "")
-	wantVerdict(t, "an old event", acks.CheckOnlyNew(at(14), pageOf(20, "3")), "without hist")
+	wantVerdict(t, "an old event", acks.CheckOnlyNew(at(14), pageOf(20, "3")), "without hist, which subscribed 1s after its acknowledgement")
 	wantVerdict(t, "the last event", acks.CheckLast(kept, pageOf(20, "5!")), "")
 	wantVerdict(t, "admittedly stale", acks.CheckLast(kept, pageOf(20, "4")), "")
 	wantVerdict(t, "stale", acks.CheckLast(kept, pageOf(20, "4!")), "said up_to_date")

@@ -72,7 +72,7 @@ func (w *Witness) listen(chance *rand.Rand) {
 // listenFrom subscribes on a node, and continues on others until the first event has come.
 func (w *Witness) listenFrom(node int, chance *rand.Rand) bool {
 	p, ok := w.poll(node, listenerKey, "topic="+keptPattern+"&after=latest")
-	for subscribed := p.Began; ok && w.report(w.acks.CheckOnlyNew(subscribed, p)); {
+	for first := p; ok && w.report(w.checkOnlyNew(first, p)); {
 		if len(p.Items) > 0 || !w.pause(chance, 1) {
 			return true
 		}
@@ -81,6 +81,16 @@ func (w *Witness) listenFrom(node int, chance *rand.Rand) bool {
 		}
 	}
 	return !ok
+}
+
+// checkOnlyNew checks a listener's page. The error describes the first page too: unless that was up to date, the start
+// may have been a time, which is only as exact as the nodes' clocks.
+func (w *Witness) checkOnlyNew(first, p oracle.Page) error {
+	if err := w.acks.CheckOnlyNew(first.Began, p); err != nil {
+		return fmt.Errorf("%w; it subscribed on %s, which responded after %v with up_to_date %t and the cursor %s",
+			err, first.Node, first.Ended.Sub(first.Began), first.UpToDate, first.Cursor)
+	}
+	return nil
 }
 
 // Visit sends the auditor and a listener to a node that has just been started, while it replays its logs.
