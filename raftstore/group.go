@@ -67,7 +67,7 @@ func openGroup(s *Store, id uint16, sm StateMachine, bootstrap []string) (*Group
 	}
 	g.transport = newGroupTransport(g, incarnation)
 	g.machine = &machine{group: g, sm: sm}
-	if g.raft, err = raft.NewRaft(g.config(), g.machine, g.log, &stableStore{raftLog: g.log, wal: s.wal}, g.snapshots, g.transport); err != nil {
+	if g.raft, err = g.newRaft(); err != nil {
 		g.transport.cancel()
 		return nil, cmp.Or(g.machine.failed, g.log.Unreadable(), err) // hashicorp/raft does not return these
 	}
@@ -85,6 +85,17 @@ func openGroup(s *Store, id uint16, sm StateMachine, bootstrap []string) (*Group
 		s.mux.spawn(g.transport.inject)
 	}
 	return g, nil
+}
+
+// newRaft starts hashicorp/raft. That reads the log before it starts any goroutine, and panics at an entry that it cannot
+// read, such as one that was damaged after the store had checked it.
+func (g *Group) newRaft() (r *raft.Raft, err error) {
+	defer func() {
+		if r == nil && g.log.Unreadable() != nil && recover() != nil {
+			err = g.log.Unreadable()
+		}
+	}()
+	return raft.NewRaft(g.config(), g.machine, g.log, &stableStore{raftLog: g.log, wal: g.store.wal}, g.snapshots, g.transport)
 }
 
 // incarnate returns the incarnation of the replica. A replica without data gets a new one.

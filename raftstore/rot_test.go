@@ -136,6 +136,28 @@ func TestAGroupThatIsDamagedWhileItRunsBeginsAnew(t *testing.T) {
 	})
 }
 
+func TestAnEntryThatIsDamagedBeforeItsGroupOpensIsRepaired(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := memoryCluster(t)
+		c.openAll(1)
+		for i := range 30 {
+			c.propose(1, fmt.Sprintf("rots-%d-", i))
+		}
+		c.nodes["node-3"].machines[1].wait(t, 30)
+		c.stop("node-3")
+		n := c.start("node-3") // which finds its log intact
+		if !c.disk("node-3").Flip("rots-15-") {
+			t.Fatal("the entry is in no file")
+		}
+		c.open("node-3", 1, c.ids())
+		if err := n.store.Rebuilt(1); !errors.Is(err, ErrDamaged) {
+			t.Errorf("Rebuilt() = %v, want the damage", err)
+		}
+		c.heal(1, "node-3")
+		n.machines[1].wait(t, 30)
+	})
+}
+
 func TestTheOnlyReplicaIsRefusedWhenItIsDamaged(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		fsys := memdisk.New()
