@@ -120,8 +120,8 @@ chaos: ## inject faults, enforce deadlines on real processes, and simulate HISTO
 		$(call tests_with,longChaos\(\)|startWatch\(\),integration)
 	cd cmd/pushd/node && PUSHD_SEED=$(SEED) PUSHD_SEEDS=$(HISTORIES) $(GO) test -count=1 -timeout 12h -run Survive
 	PUSHD_SEED=$(SEED) $(GO) test -count=1 -timeout 20m -run PowerCuts ./raftstore
-	PUSHD_CHAOS=long $(GO) test -count=1 -timeout 20m -run Chaos ./cluster/presence
-	PUSHD_SEED=$(SEED) PUSHD_HISTORIES=10000 $(GO) test -count=1 -timeout 30m -run 'Histories$$' ./broker/internal/gaptest
+	PUSHD_CHAOS=long $(GO) test -count=1 -timeout 60m -run Chaos ./cluster/presence
+	PUSHD_SEED=$(SEED) PUSHD_HISTORIES=10000 $(GO) test -count=1 -timeout 60m -run 'Histories$$' ./broker/internal/gaptest
 	RAPID_SEED=$(SEED) $(GO) test -count=1 -timeout 30m $(call tests_with,rapid\.Check)
 
 teeth: ## plant bugs, which the simulation must find

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -359,19 +360,23 @@ func mustRun(t testing.TB, args ...string) string {
 	return strings.TrimSpace(printed(t, args...))
 }
 
-// tailBuffer keeps the end of what a process said.
+// tailBuffer keeps the end of what a process said, and all of a crash, whose cause comes first.
 type tailBuffer struct {
-	mu   sync.Mutex // guards text
-	text []byte
+	mu      sync.Mutex // guards what follows
+	text    []byte
+	crashed bool
 }
 
 const tailBytes = 64 << 10
+
+var crashStart = regexp.MustCompile(`(?m)^(panic|fatal error|SIGQUIT): `)
 
 func (b *tailBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.text = append(b.text, p...)
-	if n := len(b.text) - tailBytes; n > 0 {
+	b.crashed = b.crashed || crashStart.Match(p)
+	if n := len(b.text) - tailBytes; n > 0 && !b.crashed {
 		b.text = append(b.text[:0], b.text[n:]...)
 	}
 	return len(p), nil
