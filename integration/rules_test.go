@@ -123,7 +123,7 @@ var mayImport = map[string][]string{
 var forAll = []string{"protocol/input", "protocol/internode"}
 
 // forTests are packages that tests of any package may use.
-var forTests = []string{"protocol/client", "integration/witness", "edge/internal/edgetest", "edge/pusher", "integration/nemesis", "integration/memnet", "integration/oracle", "integration/tool", "raftstore/disk/memdisk", "cmd/pushd/recovery"}
+var forTests = []string{"protocol/client", "integration/witness", "edge/internal/edgetest", "edge/pusher", "integration/nemesis", "integration/memnet", "integration/oracle", "integration/tool", "raftstore/disk", "raftstore/disk/memdisk", "cmd/pushd/recovery"}
 
 // longFunctions may pass the limit, each with its reason.
 var longFunctions = map[string]string{}
