@@ -100,8 +100,10 @@ const scenarios = {
     const got = [];
     for (const via of ["ws", "sse"]) user("cached-" + via).subscribe("cached", { via, presence: {}, onEvent: (e) => got.push(e.data) });
     await becomes(members, 2);
-    if (sessionStorage.left) throw new Error("the page was not restored from the back/forward cache");
-    sessionStorage.left = true;
+    // The browser may evict any cached page, which then loads again. A page that prevents caching does so every time.
+    const loads = sessionStorage.loads = Number(sessionStorage.loads ?? 0) + 1;
+    const reasons = JSON.stringify(performance.getEntriesByType("navigation")[0].notRestoredReasons?.reasons);
+    if (loads > 4) throw new Error("the page is never restored from the back/forward cache: " + reasons);
     await new Promise((resolve) => {
       addEventListener("pageshow", (e) => e.persisted && resolve());
       setTimeout(() => location.assign("/away"), 100);
