@@ -96,3 +96,22 @@ func (s *sim) history(at int) (got []string) {
 	}
 	return got
 }
+
+// While a leader is silent, latest is the time of arrival. A node that lags would give history to a subscriber without
+// the permission, and one that is ahead would skip events.
+func TestSlowCallsDoNotMoveTheTimeOfNodesWhoseClocksAgree(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.found()
+		for end := time.Now().Add(35 * time.Second); time.Now().Before(end); {
+			s.Freeze(0)
+			time.Sleep(150 * time.Millisecond)
+			s.Thaw(0)
+			time.Sleep(20 * time.Millisecond)
+			for i := range simFounders {
+				if now, err := s.node(i).control.Now(); err != nil || !now.Equal(time.Now()) {
+					t.Fatalf("%s: got a time that is %v ahead and %v, want that of the clocks", s.name(i), time.Until(now), err)
+				}
+			}
+		}
+	})
+}

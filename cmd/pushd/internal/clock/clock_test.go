@@ -99,6 +99,17 @@ func TestALargeCorrectionMustPersistHereOrOnAnotherNode(t *testing.T) {
 	})
 }
 
+func TestAResponseIsDatedWhereTheWallClocksAreClosest(t *testing.T) {
+	const lasted = 200 * time.Millisecond
+	asked := New(func() time.Time { return time.Unix(1e9, 0) }).Read()
+	for later, want := range map[time.Duration]time.Duration{-time.Hour: 0, 0: 0, 3 * time.Millisecond: 3 * time.Millisecond, time.Hour: lasted} {
+		r := Reading{Wall: asked.Wall.Add(later)}.TakenDuring(asked, lasted)
+		if got := r.At.Sub(asked.At); got != want {
+			t.Errorf("a wall clock that reads %v later: got %v into the call, want %v", later, got, want)
+		}
+	}
+}
+
 func FuzzReadingsSurviveTheWire(f *testing.F) {
 	f.Add([]byte("\x00\x01\x02\x03\x04\x05\x06\x07"))
 	f.Add(New(func() time.Time { return time.Unix(1e9, 0) }).Read().Encode(false))

@@ -26,6 +26,14 @@ func (c *Clock) Read() Reading {
 	return Reading{State: c.State(), Wall: c.wall(), Time: c.Now(), At: time.Now()}
 }
 
+// TakenDuring dates another node's response to a call that began at this node's reading and lasted for a duration. Of
+// all instants in the call, it chooses the one at which the two wall clocks are closest. So a slow call never makes
+// clocks differ that agree.
+func (r Reading) TakenDuring(asked Reading, lasted time.Duration) Reading {
+	r.At = asked.At.Add(min(max(r.Wall.Sub(asked.Wall), 0), lasted))
+	return r
+}
+
 // Encode returns the wire form. If wallOnly is set, that is the form of releases up to 0.5.
 func (r Reading) Encode(wallOnly bool) []byte {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(r.Wall.UnixNano()))

@@ -200,16 +200,19 @@ func (k *timekeeper) readAll(ctx context.Context, limit time.Duration) []clock.R
 	return slices.DeleteFunc(readings, func(r clock.Reading) bool { return r.At.IsZero() })
 }
 
-// read asks one node. It assumes that the node read its clocks halfway through the call.
+// read asks one node.
 func (k *timekeeper) read(ctx context.Context, limit time.Duration, peer cluster.Node) (clock.Reading, bool) {
-	asked := time.Now()
-	response, err := k.n.peers.Call(ctx, limit, peer.ID, methodClock, k.n.clock.Read().Encode(false))
+	asked := k.n.clock.Read()
+	response, err := k.n.peers.Call(ctx, limit, peer.ID, methodClock, asked.Encode(false))
 	if err != nil {
 		return clock.Reading{}, false
 	}
-	r, ok := clock.Decode(response, asked.Add(time.Since(asked)/2))
+	r, ok := clock.Decode(response, asked.At)
+	if !ok {
+		return clock.Reading{}, false
+	}
 	r.Node, r.Storage = peer.Name, peer.Role != placement.RoleEdge
-	return r, ok
+	return r.TakenDuring(asked, time.Since(asked.At)), true
 }
 
 // serve responds to read. Releases up to 0.5 send no reading, and accept only the wall clock.
