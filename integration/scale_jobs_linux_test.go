@@ -64,6 +64,6 @@ func (l *scaleLoad) publishJobs(topic string, n uint64) {
 		for last := min(n, next+999); next <= last; next++ {
 			fmt.Fprintf(&batch, `{"topic":%q,"content_type":"text/plain","data":"%-200d"}`+"\n", topic, next)
 		}
-		l.publishLines(batch.String())
+		l.publishBatch("application/x-ndjson", batch.String())
 	}
 }

@@ -98,16 +98,13 @@ func (l *scaleLoad) publish(n int, topic func(int) string) {
 			batch = append(batch, map[string]string{"topic": topic(i), "type": fmt.Sprint("t", i), "data": scaleMark})
 		}
 		body, _ := json.Marshal(batch)
-		status, response, err := l.node.do(l.b.Context(), http.MethodPost, "/v1/events", string(body), "Content-Type", "application/json")
-		if err != nil || status >= 300 || bytes.Contains(response, []byte(`"error"`)) {
-			l.b.Fatalf("publish: %d, %v: %.300s", status, err, response)
-		}
+		l.publishBatch("application/json", string(body))
 	}
 }
 
-// publishLines stores a batch with one event on each line.
-func (l *scaleLoad) publishLines(batch string) {
-	status, response, err := l.node.do(l.b.Context(), http.MethodPost, "/v1/events", batch, "Content-Type", "application/x-ndjson")
+// publishBatch stores a batch of events.
+func (l *scaleLoad) publishBatch(contentType, batch string) {
+	status, response, err := l.node.do(l.b.Context(), http.MethodPost, "/v1/events", batch, "Content-Type", contentType)
 	if err != nil || status != http.StatusOK || bytes.Contains(response, []byte(`"error"`)) {
 		l.b.Fatalf("publish: %d, %v: %.300s", status, err, response)
 	}

@@ -23,7 +23,7 @@ func BenchmarkScaleMinimumMemory(b *testing.B) {
 		for topic := range topics {
 			fmt.Fprintf(&batch, `{"topic":"device.%d","id":"event-%d","data":%q}`+"\n", topic, first+topic, scaleMark)
 		}
-		l.publishLines(batch.String())
+		l.publishBatch("application/x-ndjson", batch.String())
 		peak = max(peak, resident(b, l.nodes))
 	}
 	peakMiB := float64(peak) / (1 << 20)

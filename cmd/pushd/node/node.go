@@ -110,25 +110,16 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 // openOrAbandon is open, but gives up soon after the node has failed. Whoever waits for a write to a failed log waits
 // until the node stops, and nothing stops a node that has not started. See also [Node.stopOrAbandon].
 func (n *Node) openOrAbandon(ctx, run context.Context) error {
-	opened := make(chan error, 1)
-	go func() {
-		err := n.open(ctx, run)
-		if err != nil {
+	var err error
+	finished := runOrAbandon(n.failed, func() {
+		if err = n.open(ctx, run); err != nil {
 			n.close()
 		}
-		opened <- err
-	}()
-	select {
-	case err := <-opened:
-		return err
-	case <-n.failed:
-	}
-	select {
-	case err := <-opened:
-		return err
-	case <-time.After(stopGrace):
+	})
+	if !finished {
 		return *n.health.failure.Load()
 	}
+	return err
 }
 
 // open starts the parts of the node from the bottom up.

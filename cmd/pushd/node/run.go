@@ -66,20 +66,28 @@ func Run(ctx context.Context, cfg Config, ready func(*Node)) error {
 // stopOrAbandon is Stop, but gives up soon after ctx has ended. A goroutine may be stuck on a failed disk for ever, and
 // the process has to exit so that its supervisor restarts it. That is safe: it is what a crash does.
 func (n *Node) stopOrAbandon(ctx context.Context) {
-	stopped := make(chan struct{})
+	if !runOrAbandon(ctx.Done(), func() { n.Stop(ctx) }) {
+		n.log.Warn("exiting although parts of the node have not stopped", "waited", stopGrace.String())
+	}
+}
+
+// runOrAbandon runs work and reports whether it has finished. Once overdue is closed, it waits for stopGrace at most.
+func runOrAbandon(overdue <-chan struct{}, work func()) (finished bool) {
+	done := make(chan struct{})
 	go func() {
-		n.Stop(ctx)
-		close(stopped)
+		defer close(done)
+		work()
 	}()
 	select {
-	case <-stopped:
-		return
-	case <-ctx.Done():
+	case <-done:
+		return true
+	case <-overdue:
 	}
 	select {
-	case <-stopped:
+	case <-done:
+		return true
 	case <-time.After(stopGrace):
-		n.log.Warn("exiting although parts of the node have not stopped", "waited", stopGrace.String())
+		return false
 	}
 }
 
