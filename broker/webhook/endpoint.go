@@ -55,6 +55,7 @@ type endpoint struct {
 	lastGood    time.Time
 	deadFull    time.Time // when a full dead-letter topic was last logged
 	failingHour uint64    // since 1970, in which the owner was last told that the endpoint fails
+	notifyAgain bool      // that event was not stored, so the next hour repeats it
 	deadRemoved time.Time // when the removal of dead letters was last reported
 	concealed   time.Time // when a failure that is concealed from the owner was last logged
 }

@@ -38,11 +38,23 @@ const (
 // announce an outage once, and a second outage in that hour waits for the next. d.mu is held.
 func (d *Dispatcher) notifyFailing(e *endpoint, r *result) {
 	since, hour := time.UnixMilli(e.failing), uint64(r.at.Unix()/3600)
-	if e.failing == 0 || e.notified || r.at.Sub(since) < failingEvent || hour == e.failingHour {
+	if e.failing == 0 || e.notified && !e.notifyAgain || r.at.Sub(since) < failingEvent || hour == e.failingHour {
 		return
 	}
-	e.notified, e.failingHour = true, hour
-	d.notifyOnce(e, stateFailing, stateID(e.hook, stateFailing, hour), map[string]any{"since": since.UTC(), "error": r.reason})
+	e.notified, e.notifyAgain, e.failingHour = true, false, hour
+	event, ok := d.stateEvent(e, stateFailing, stateID(e.hook, stateFailing, hour), map[string]any{"since": since.UTC(), "error": r.reason})
+	if !ok {
+		return
+	}
+	webhook := e.hook.ID
+	d.spawn(func() {
+		// Another node may have used this hour's id for an earlier outage.
+		if stored, ok := d.publishState(webhook, stateFailing, event); !ok || stored.Duplicate && stored.Time.Before(since) {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			e.notifyAgain = true
+		}
+	})
 }
 
 // notifyRecovered announces the end of the outage that was announced last. d.mu is held.
@@ -63,11 +75,16 @@ func (d *Dispatcher) notifyOnce(e *endpoint, kind, id string, detail map[string]
 		return
 	}
 	webhook := e.hook.ID
-	d.spawn(func() {
-		if _, err := d.broker.Publish(d.running, &protocol.Publish{Event: event}); err != nil {
-			d.log.Warn("webhook event could not be published", "webhook", webhook, "kind", kind, "err", err)
-		}
-	})
+	d.spawn(func() { d.publishState(webhook, kind, event) })
+}
+
+// publishState publishes an event about a webhook, and logs a failure.
+func (d *Dispatcher) publishState(webhook, kind string, event protocol.Event) (stored protocol.Published, ok bool) {
+	stored, err := d.broker.Publish(d.running, &protocol.Publish{Event: event})
+	if err != nil {
+		d.log.Warn("webhook event could not be published", "webhook", webhook, "kind", kind, "err", err)
+	}
+	return stored, err == nil
 }
 
 // stateEvent returns an event about an endpoint, or false if none is to be published.

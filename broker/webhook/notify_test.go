@@ -35,6 +35,28 @@ func TestASecondOutageInAnHourIsAnnouncedInTheNext(t *testing.T) {
 	})
 }
 
+func TestANewLeaderAnnouncesASecondOutageInTheNextHour(t *testing.T) {
+	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+		c.create(protocol.WebhookSpec{})
+		c.answerFor(down, 15*time.Minute)
+		c.answerFor(always(200), 10*time.Minute)
+		c.moveLeader()
+		c.answerFor(down, 2*time.Hour)
+		wantStrings(t, "told", c.toldStates(), []string{stateFailing, stateRecovered, stateFailing})
+	})
+}
+
+func TestANewLeaderAnnouncesTheEndOfItsPredecessorsOutage(t *testing.T) {
+	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+		c.create(protocol.WebhookSpec{})
+		c.answerFor(down, 15*time.Minute)
+		c.moveLeader()
+		c.answerFor(down, 15*time.Minute)
+		c.answerFor(always(200), 20*time.Minute)
+		wantStrings(t, "told", c.toldStates(), []string{stateFailing, stateRecovered})
+	})
+}
+
 func TestTwoRecoveriesInAnHourAreAnnounced(t *testing.T) {
 	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
 		c.create(protocol.WebhookSpec{})
