@@ -166,7 +166,12 @@ func (c *partitionCursor) next() (upTo uint64) {
 }
 
 // required returns the position that a replica must have reached before it may say that the cursor is at the end: what
-// this node has acknowledged, where the cursor is, and where the log ended at its start.
+// this node has acknowledged, where the cursor is, and where the log ended at its start. Once the cursor has begun, it
+// also needs the position of the next one, where its reads end.
 func (c *partitionCursor) required() uint64 {
-	return max(c.position, c.limits.Began, c.newestStart().Began, c.reader.hub.node.Leaders.Acked.Get(c.partition))
+	position := max(c.position, c.limits.Began, c.newestStart().Began, c.reader.hub.node.Leaders.Acked.Get(c.partition))
+	if c.start != nil {
+		return position
+	}
+	return max(position, c.next())
 }
