@@ -89,7 +89,9 @@ func (c *partitionCursor) readAnswer(limit int, upTo uint64) (got replica.Result
 	c.applySkips(&f.answer)
 	got, c.deleted, c.ended = f.answer.Result, f.answer.deleted, f.answer.ended
 	if end := got.PageEnd(limit); end < got.UpTo {
-		// The cursor keeps the rest: if it asked again, the answer could tell of other gaps.
+		// The cursor keeps the rest: if it asked again, the answer could tell of other gaps. It marks the unknown starts of
+		// all gaps now, before the first part moves it.
+		got.Gaps = c.withUnknownStarts(got.Gaps)
 		got, f.answer.Result = got.Split(end)
 		c.fetch = f
 	}
