@@ -44,8 +44,8 @@ func (p *Replica) RemovedUpTo(names []string) (positions []uint64, at Point, ok 
 // hold keeps a replica from serving subscribers while it has removed events for entries that it has yet to apply. It
 // would report gaps whose events another replica still delivers.
 type hold struct {
-	until   *Point   // the leader's, which has those entries; nil until it was asked
-	unknown []string // topics whose last removal gets that point as its stamp
+	until   *Point            // the leader's, which has those entries; nil until it was asked
+	unknown map[string]uint64 // by topic: the last removed position, which gets that point as its stamp
 }
 
 // IsAhead reports whether the replica has removed events ahead of its log, and so must not serve subscribers.
@@ -68,8 +68,8 @@ func (p *Replica) Follow(names []string, positions []uint64, leader *Point) {
 		p.hold.Store(&hold{until: leader})
 		p.releaseHold()
 	}
-	for _, name := range cmp.Or(was, &hold{}).unknown {
-		if t := p.topics.Find(name); t != nil && t.RemovedAt > 0 {
+	for name, upTo := range cmp.Or(was, &hold{}).unknown {
+		if t := p.topics.Find(name); t != nil && t.RemovedAt > 0 && t.RemovedUpTo == upTo { // a later removal keeps its stamp from the log
 			t.RemovedAt = when
 		}
 	}
@@ -106,7 +106,7 @@ func (p *Replica) releaseHold() {
 
 // holdIfAhead holds a restored replica that is not shared yet, if topics lack events of missing segments, or if the state
 // has a stamp from beyond its log.
-func (p *Replica) holdIfAhead(lacking []string, latest topics.Removal) {
+func (p *Replica) holdIfAhead(lacking map[string]uint64, latest topics.Removal) {
 	if p.policies.guarded && p.policies.isLogged() && (len(lacking) > 0 || int64(latest) > p.point().Moment) {
 		p.hold.Store(&hold{unknown: lacking})
 	}

@@ -181,8 +181,8 @@ func (p *Replica) removeOthers(known map[string]bool) error {
 }
 
 // forgetMissing has topics forget the events of segments that retention removed after the snapshot was taken, and
-// returns their names.
-func (p *Replica) forgetMissing(missing []snapshotSegment) (names []string) {
+// returns the last removed position of each.
+func (p *Replica) forgetMissing(missing []snapshotSegment) map[string]uint64 {
 	begin := p.position
 	if len(p.segments) > 0 {
 		begin = p.segments[0].First - 1
@@ -192,13 +192,14 @@ func (p *Replica) forgetMissing(missing []snapshotSegment) (names []string) {
 		return nil
 	}
 	p.unindexed = max(p.unindexed, missing[len(missing)-1].final)
+	removed := map[string]uint64{}
 	for t := range p.topics.All() {
 		if t.Exists() && p.countRecords(t, t.RetainedAfter(), p.position) < t.Events() {
 			p.forgetUpTo(t, p.lostPrefix(t))
-			names = append(names, t.Name)
+			removed[t.Name] = t.RemovedUpTo
 		}
 	}
-	return names
+	return removed
 }
 
 // lostPrefix returns the position up to which a topic has lost its events. Retention removes a topic's oldest events,
