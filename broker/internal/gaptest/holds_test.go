@@ -108,7 +108,8 @@ func (t *truth) isFull(p *partitionTruth, topic string) bool {
 		return false
 	}
 	retained := e.events[e.removed:]
-	oldest := slices.IndexFunc(retained, p.isUnfinished)
+	// The events of the present entry count even if a lost quorum has erased the consumer's state.
+	oldest := slices.IndexFunc(retained, func(e *event) bool { return p.isUnfinished(e) || e.stored == t.serial })
 	return oldest >= 0 && uint64(len(retained)-oldest) >= e.limits.Events
 }
 
@@ -196,12 +197,17 @@ func (w *world) compare() {
 		w.settle(n)
 		for _, topic := range slices.Sorted(maps.Keys(w.truth.epochs)) {
 			e := w.truth.last(topic)
-			got, _, _ := broker.PlacesOf(n.broker().Partition(e.partition), selectors([]string{topic}), 0, never, never, func(t string) bool { return t == topic })
-			if want := len(e.events) - e.removed; len(got) != want {
-				fail("retained", "%s has %d events of %s, want %d", n.name, len(got), topic, want)
+			if got, want := n.retains(e), len(e.events)-e.removed; got != want {
+				fail("retained", "%s has %d events of %s, want %d", n.name, got, topic, want)
 			}
 		}
 	}
+}
+
+// retains returns how many events a node has of a topic's last epoch.
+func (n *node) retains(e *epoch) int {
+	places, _, _ := broker.PlacesOf(n.broker().Partition(e.partition), selectors([]string{e.topic}), 0, never, never, func(t string) bool { return t == e.topic })
+	return len(places)
 }
 
 // executeForConsumer runs a command about consumers, and reports whether it was one.

@@ -146,6 +146,15 @@ func (o *oracle) isUncertain(l *ledger, e *event) bool {
 	return o.truth.rounded[e.id] || o.crossesLostQuorum(l) && e.stored < o.truth.lostQuorum
 }
 
+// hasDroppedLast reports whether a topic started at -N, and only added selectors still match it. They start at the oldest
+// event, so they may deliver what -N would have skipped.
+func (o *oracle) hasDroppedLast(l *ledger, topic string) bool {
+	isKept := func(selector string) bool {
+		return !slices.ContainsFunc(o.selections, func(s selection) bool { return !slices.Contains(s.matching(topic), selector) })
+	}
+	return l.start.Kind == wire.StartLast && !slices.ContainsFunc(o.selections[0].matching(topic), isKept)
+}
+
 func (o *oracle) crossesLostQuorum(l *ledger) bool { return l.serial < o.truth.lostQuorum }
 
 // requireAccounted checks that each of an epoch's first events was delivered or inside a gap. Unless final is set, a gap
@@ -178,7 +187,7 @@ func (o *oracle) receiveEvent(got *protocol.Event) {
 		fail("repeat", "%s %d is repeated or out of order", got.Topic, got.Offset)
 	case l.reported[e.id] > 0 && l.reported[e.id] >= o.truth.lostQuorum:
 		fail("after-gap", "%s %d follows a gap that covered it", got.Topic, got.Offset)
-	case !l.selects(e, l.from) && !o.isUncertain(l, e):
+	case !l.selects(e, l.from) && !o.isUncertain(l, e) && !o.hasDroppedLast(l, got.Topic):
 		fail("unwanted", "%s %d precedes the start", got.Topic, got.Offset)
 	}
 	for _, older := range o.truth.epochs[got.Topic] {
@@ -218,7 +227,9 @@ func (o *oracle) receiveGap(g *protocol.Gap) {
 // checkStart checks that a gap says whether its start is known.
 func (o *oracle) checkStart(g *protocol.Gap, l *ledger, e *epoch) {
 	isDelivered := func(e *event) bool { return l.delivered[e.id] }
-	if !g.FromUnknown && slices.ContainsFunc(e.events[g.From-1:g.To], isDelivered) {
+	// After an event that a lost quorum has erased, the cursor's offset belongs to no epoch. epoch_changed covers that.
+	erased := l.newest != 0 && o.truth.events[l.newest] == nil
+	if !g.FromUnknown && !erased && slices.ContainsFunc(e.events[g.From-1:g.To], isDelivered) {
 		fail("overstated", "gap %s %d-%d includes a delivered event, without from_unknown", g.Topic, g.From, g.To)
 	}
 	named := len(o.selections) == 1 && slices.Equal(o.selections[0].matching(g.Topic), []string{g.Topic})

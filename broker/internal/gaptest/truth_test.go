@@ -22,6 +22,7 @@ type truth struct {
 	lostQuorum int                 // serial number of the last entry that continues without a quorum; 0: none
 
 	rounded  map[int]bool // ids of events whose removal may have a late stamp
+	lacking  map[int]int  // by id: when the survivor of a lost quorum had removed it ahead of its log, as a serial number
 	full     map[int]bool // ids of publishes that found their topic full
 	doubtful bool         // some removal does not follow from the log, so gaps of unknown range are legitimate
 }
@@ -59,13 +60,14 @@ type event struct {
 func newTruth() *truth {
 	return &truth{
 		routing: catalog.Routing{Base: 1}, partitions: []partitionTruth{{policies: &catalog.Catalog{}}},
-		epochs: map[string][]*epoch{}, events: map[int]*event{}, rounded: map[int]bool{}, full: map[int]bool{},
+		epochs: map[string][]*epoch{}, events: map[int]*event{}, rounded: map[int]bool{}, lacking: map[int]int{}, full: map[int]bool{},
 	}
 }
 
 // truncated returns the truth without the entries that follow a serial number in each partition.
 func (t *truth) truncated(last []int) *truth {
 	rest := newTruth()
+	rest.lacking = t.lacking
 	for _, e := range t.entries {
 		if e.serial <= last[e.partition] {
 			rest.apply(e)
@@ -126,7 +128,8 @@ func (t *truth) expire(e *epoch) {
 	p := t.partitions[e.partition]
 	for _, oldest := range e.events[e.removed:] {
 		exceeds := uint64(len(e.events)-e.removed) > e.limits.Events && !p.rejects(e.topic) || oldest.time+int64(e.limits.Age) < p.time
-		if e.deleted == 0 && !e.purged && !(p.active && exceeds) {
+		lacking := t.lacking[oldest.id] > 0 && t.lacking[oldest.id] < t.serial
+		if e.deleted == 0 && !e.purged && !lacking && !(p.active && exceeds) {
 			return
 		}
 		oldest.due = t.serial

@@ -196,6 +196,7 @@ func (w *world) loseQuorum(survivor *node) {
 	w.truth = w.truth.truncated(last)
 	w.elect(survivor)
 	survivor.start()
+	w.noteLacking(survivor)
 	w.mu.Lock()
 	for id := range w.logs {
 		w.commit(uint16(id), broker.EncodeLostQuorum(survivor.now().UnixNano()))
@@ -208,6 +209,19 @@ func (w *world) loseQuorum(survivor *node) {
 		}
 	}
 	w.propagate(uint64(len(w.changes)))
+}
+
+// noteLacking records the events that a survivor has removed ahead of its log. They stay removed, although the entries that
+// made them due are lost.
+func (w *world) noteLacking(survivor *node) {
+	for topic := range w.truth.epochs {
+		e := w.truth.last(topic)
+		for _, gone := range e.events[:len(e.events)-survivor.retains(e)] {
+			if gone.due == never && w.truth.rounded[gone.id] {
+				w.truth.lacking[gone.id] = w.truth.serial
+			}
+		}
+	}
 }
 
 // replace starts a stopped node with an empty disk.
