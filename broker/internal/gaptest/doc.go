@@ -20,7 +20,8 @@
 //
 // Gaps may overlap, and with from_unknown include delivered events. A gap may be needless only for events that a replica has removed ahead
 // of its log, or that precede a lost quorum which the subscriber crosses. Only in such histories may a gap be late and
-// of unknown range. A start or removal from before peer protocol 7 may cause needless gaps too.
+// of unknown range. A start or removal from before peer protocol 7 may cause needless gaps too. Before epoch_changed, a
+// subscriber whose last event a lost quorum has erased may get a gap with delivered events, or a notice of deletion.
 //
 // # Scripts
 //

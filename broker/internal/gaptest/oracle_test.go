@@ -155,6 +155,12 @@ func (o *oracle) hasDroppedLast(l *ledger, topic string) bool {
 	return l.start.Kind == wire.StartLast && !slices.ContainsFunc(o.selections[0].matching(topic), isKept)
 }
 
+// hasErasedOffset reports whether a lost quorum has erased the last delivered event, and epoch_changed is still to come.
+// Until then, the cursor holds an offset of no epoch.
+func (o *oracle) hasErasedOffset(l *ledger, topic string) bool {
+	return l.newest != 0 && o.truth.events[l.newest] == nil && !o.isWarned(topic)
+}
+
 func (o *oracle) crossesLostQuorum(l *ledger) bool { return l.serial < o.truth.lostQuorum }
 
 // requireAccounted checks that each of an epoch's first events was delivered or inside a gap. Unless final is set, a gap
@@ -167,13 +173,18 @@ func (o *oracle) requireAccounted(l *ledger, events []*event, final bool) {
 	}
 }
 
-func (o *oracle) requireWarned(l *ledger, topic string) {
+// isWarned reports whether the subscriber has got epoch_changed for a topic since the last lost quorum.
+func (o *oracle) isWarned(topic string) bool {
 	for selector, serial := range o.warned {
 		if serial >= o.truth.lostQuorum && selectors([]string{selector})[0].Match(topic) {
-			return
+			return true
 		}
 	}
-	if o.crossesLostQuorum(l) {
+	return false
+}
+
+func (o *oracle) requireWarned(l *ledger, topic string) {
+	if o.crossesLostQuorum(l) && !o.isWarned(topic) {
 		fail("silent", "%s passes a lost quorum without epoch_changed", topic)
 	}
 }
@@ -227,9 +238,7 @@ func (o *oracle) receiveGap(g *protocol.Gap) {
 // checkStart checks that a gap says whether its start is known.
 func (o *oracle) checkStart(g *protocol.Gap, l *ledger, e *epoch) {
 	isDelivered := func(e *event) bool { return l.delivered[e.id] }
-	// After an event that a lost quorum has erased, the cursor's offset belongs to no epoch. epoch_changed covers that.
-	erased := l.newest != 0 && o.truth.events[l.newest] == nil
-	if !g.FromUnknown && !erased && slices.ContainsFunc(e.events[g.From-1:g.To], isDelivered) {
+	if !g.FromUnknown && !o.hasErasedOffset(l, g.Topic) && slices.ContainsFunc(e.events[g.From-1:g.To], isDelivered) {
 		fail("overstated", "gap %s %d-%d includes a delivered event, without from_unknown", g.Topic, g.From, g.To)
 	}
 	named := len(o.selections) == 1 && slices.Equal(o.selections[0].matching(g.Topic), []string{g.Topic})
@@ -242,7 +251,7 @@ func (o *oracle) checkStart(g *protocol.Gap, l *ledger, e *epoch) {
 func (o *oracle) receiveUnknownGap(g *protocol.Gap) {
 	switch l := o.ledger(g.Topic); {
 	case g.Reason == protocol.GapDeleted && o.notices && l != nil && slices.ContainsFunc(o.truth.epochs[g.Topic], func(e *epoch) bool {
-		return e.purged || e.deleted > l.from || e.deleted > 0 && (o.imprecise || o.crossesLostQuorum(l))
+		return e.purged || e.deleted > l.from || e.deleted > 0 && (o.imprecise || o.crossesLostQuorum(l)) || o.hasErasedOffset(l, g.Topic)
 	}):
 		return
 	case g.Reason == protocol.GapExpired && o.truth.doubtful:
