@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -28,4 +29,30 @@ func TestPublishersWaitAtMostASecondForANewLeader(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A node that thaws may lead again at once, since leaders return to their preferred replicas.
+func TestPublishersWaitAtMostASecondForALeaderThatFreezesAgain(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.found()
+		topic, frail := s.topicOf(0), s.leader()
+		for round := range 10 {
+			s.Freeze(frail)
+			began := time.Now()
+			err := s.publishAt((frail+1)%simFounders, topic, fmt.Sprint(round))
+			if err != nil || time.Since(began) > time.Second {
+				t.Errorf("freeze %d: got %v after %v, want success within a second", round+1, err, time.Since(began))
+			}
+			s.Thaw(frail)
+			s.within(time.Minute, "the thawed node leading", func() bool {
+				for _, i := range s.up() {
+					if r, _ := s.node(i).probe().Replica(0); i != frail && r.IsLeader() {
+						_ = r.TransferLeadership(t.Context(), s.node(frail).dir.NodeID) // the next look shows the result
+						return false
+					}
+				}
+				return s.leader() == frail
+			})
+		}
+	})
 }

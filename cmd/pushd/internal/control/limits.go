@@ -27,7 +27,7 @@ const (
 	silentFor       = 300 * time.Millisecond // a leader that says nothing for so long is called
 	callFor         = 150 * time.Millisecond // and replaced if it does not answer within this
 	heardLately     = 200 * time.Millisecond // a leader that another node has heard so lately lives
-	silenceRest     = time.Second            // between taking over from one node twice
+	silenceRest     = time.Second            // between taking over from one node twice in one silence
 	voteLook        = 100 * time.Millisecond // between looks whether a replica has a vote: readers ask all the time, and Raft allocates for its answer
 	strayFor        = 3 * time.Second        // a replica that the catalog gives to others is kept so long
 	releaseFor      = 5 * time.Second        // a node that was told to drop a replica does not get it again

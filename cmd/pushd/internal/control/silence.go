@@ -28,7 +28,7 @@ type silence struct {
 
 // watchSilence replaces silent leaders until ctx ends.
 func (n *Controller) watchSilence(ctx context.Context) {
-	next := map[string]time.Time{} // when a node may be called again
+	replaced := map[string]time.Time{} // when a node was last found lost
 	for pause := silentFor; broker.Pause(ctx, pause); {
 		pause = silentFor
 		for _, peer := range n.gossip.Nodes() {
@@ -37,13 +37,12 @@ func (n *Controller) watchSilence(ctx context.Context) {
 				continue
 			}
 			pause = min(pause, max(silentFor-silent, silenceLook))
-			if silent < silentFor || time.Now().Before(next[peer.ID]) {
+			// The elections get time to finish. But a node that has spoken since may lead again, and is judged anew.
+			if silent < silentFor || time.Since(replaced[peer.ID]) < min(silenceRest, silent) {
 				continue
 			}
-			lost := n.lost(ctx, peer.ID)
-			next[peer.ID] = time.Now().Add(silenceLook)
-			if lost {
-				next[peer.ID] = time.Now().Add(silenceRest)
+			if n.lost(ctx, peer.ID) {
+				replaced[peer.ID] = time.Now()
 				n.log.Warn("leader is unresponsive; failing over", "node", peer.Name, "silent", silent.Round(time.Millisecond).String())
 				n.store.ReplaceLeader(peer.ID)
 				n.peers.Ask(ctx, callFor, n.gossip.Nodes(), methodSucceed, []byte(peer.ID))
