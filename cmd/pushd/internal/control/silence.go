@@ -37,7 +37,7 @@ func (n *Controller) watchSilence(ctx context.Context) {
 				continue
 			}
 			pause = min(pause, max(silentFor-silent, silenceLook))
-			// The elections get time to finish. But a node that has spoken since may lead again, and is judged anew.
+			// Back off after a failover, so that its elections can finish. Any message from the node resets the backoff.
 			if silent < silentFor || time.Since(replaced[peer.ID]) < min(silenceRest, silent) {
 				continue
 			}
