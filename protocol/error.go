@@ -36,6 +36,7 @@ const (
 	OriginNotAllowed   Code = "origin_not_allowed"   // 403
 	PresenceOff        Code = "presence_off"         // 403: the topic's policy has turned presence off
 	NoSuchRoute        Code = "no_such_route"        // 404: the path is not part of the API
+	NoSuchSchedule     Code = "no_such_schedule"     // 404: no event is pending under the key
 	NoSuchTopic        Code = "no_such_topic"        // 404
 	NoSuchSource       Code = "no_such_source"       // 404
 	NoSuchPolicy       Code = "no_such_policy"       // 404
@@ -51,6 +52,7 @@ const (
 	Conflict           Code = "conflict"             // 409
 	UpgradePending     Code = "upgrade_pending"      // 409: the feature needs every node to be upgraded first
 	TopicEnded         Code = "topic_ended"          // 409: the topic has ended and accepts no more events
+	ScheduleFull       Code = "schedule_full"        // 409: the partition has no room for another pending event
 	LeaseLost          Code = "lease_lost"           // 409: the receipt's lease is over
 	ProducerFenced     Code = "producer_fenced"      // 403: the producer has begun a newer epoch, in another process
 	SequenceMismatch   Code = "sequence_mismatch"    // 409: not the producer's next sequence number
@@ -83,7 +85,7 @@ func (c Code) Status() int {
 		return http.StatusUnauthorized
 	case Forbidden, OriginNotAllowed, PresenceOff, ProducerFenced, Disconnected:
 		return http.StatusForbidden
-	case NoSuchRoute, NoSuchTopic, NoSuchSource, NoSuchPolicy, NoSuchNode, NoSuchWebhook, NoSuchConsumer, NoSuchConnection, NoSuchRevocation:
+	case NoSuchRoute, NoSuchSchedule, NoSuchTopic, NoSuchSource, NoSuchPolicy, NoSuchNode, NoSuchWebhook, NoSuchConsumer, NoSuchConnection, NoSuchRevocation:
 		return http.StatusNotFound
 	case MethodNotAllowed:
 		return http.StatusMethodNotAllowed
@@ -91,7 +93,7 @@ func (c Code) Status() int {
 		return http.StatusNotAcceptable
 	case RequestTimeout:
 		return http.StatusRequestTimeout
-	case Conflict, SequenceMismatch, UpgradePending, TopicEnded, LeaseLost:
+	case Conflict, SequenceMismatch, UpgradePending, TopicEnded, LeaseLost, ScheduleFull:
 		return http.StatusConflict
 	case EventsGone:
 		return http.StatusGone

@@ -11,6 +11,7 @@ type Publish struct {
 	// NoHistory marks a publisher without the hist permission on the topic. If the event is a duplicate, the
 	// response carries a cursor at the current end of the topic instead of the original's.
 	NoHistory bool
+	Schedule  *Schedule // nil: publish now
 }
 
 // A Producer is a publisher that numbers its events in a topic: 0, 1, 2, … in each
@@ -40,4 +41,9 @@ type Published struct {
 	Time      time.Time `json:"time"`
 	Cursor    string    `json:"cursor,omitempty"` // a reader that starts here gets what comes after the event
 	Duplicate bool      `json:"duplicate"`        // an event of this id was stored before; the other fields are its
+
+	// A scheduled event has these instead of an offset, epoch, time and cursor.
+	ScheduleKey string    `json:"schedule_key,omitempty"`
+	Due         time.Time `json:"due,omitzero"`
+	Replaced    bool      `json:"replaced,omitempty"` // the key had a pending event, which is never published
 }
