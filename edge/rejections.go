@@ -46,7 +46,9 @@ func (s *Server) recordRequest(r *http.Request, who *auth.Principal, topic strin
 		source, topic = route.Source(r)
 	case route != nil && route.Read && method == http.MethodGet:
 		op = protocol.OperationSubscribe
-	case route != nil && route.Operation != "" && method == http.MethodPost:
+	case protocol.CodeOf(err) == protocol.NoSuchSchedule: // an ordinary result of a cancel
+		return
+	case route != nil && route.Operation != "" && (method == http.MethodPost || method == http.MethodDelete && route.Methods[method] != nil):
 		op = route.Operation
 	default:
 		return

@@ -25,7 +25,8 @@ var (
 		"presence", "watch", "member", "info", "status", "subscribe", "ticket", "sender", "batch", "hello",
 	}}
 	publishOptions = api.Options{
-		Spellings: wire.PublishOption, Payload: true, Query: []string{"id", "type", "header.NAME", "topic", "ack", "if_match", "content_type"},
+		Spellings: wire.PublishOption, Payload: true,
+		Query: []string{"id", "type", "header.NAME", "topic", "ack", "if_match", "content_type", "delay", "publish_at", "schedule_key"},
 	}
 )
 
@@ -57,7 +58,8 @@ func (s *Server) routeTable() api.Routes {
 			Options: map[string]api.Options{http.MethodPost: {Query: []string{"id"}, Payload: true}},
 		},
 	}, clientsAPI{o.Clients}.routes(), api.PresenceRoutes(o.Presence), api.TopicRoutes(cmp.Or[api.Topics](o.Topics, o.Broker)), api.ClusterRoutes(o.Cluster), api.PolicyRoutes(o.Policies), api.WebhookRoutes(o.Webhooks, s.rights.CheckSend),
-		api.ConsumerRoutes(o.Consumers, s.rights.CheckSend, s.admitPull), api.RevocationRoutes(o.Revocations), s.compressor.Routes(append(api.StaticRoutes(), api.DocsRoutes(o.Docs)...)), s.sourceRoutes(), s.addedRoutes())
+		api.ConsumerRoutes(o.Consumers, s.rights.CheckSend, s.admitPull), api.RevocationRoutes(o.Revocations), api.ScheduledRoutes(o.Scheduler),
+		s.compressor.Routes(append(api.StaticRoutes(), api.DocsRoutes(o.Docs)...)), s.sourceRoutes(), s.addedRoutes())
 }
 
 // eventsRoute returns a route that reads and publishes events.

@@ -58,6 +58,7 @@ type Options struct {
 
 	Consumers   api.Consumers   // nil: 404
 	Revocations api.Revocations // nil: 404
+	Scheduler   api.Scheduler   // cancels, lists and restores pending events; nil: 404
 	Topics      api.Topics      // serves /v1/topics; nil means Broker
 
 	// Rejections gathers [Server.Rejections] from all nodes. If it is nil, only this server's are listed.

@@ -31,6 +31,11 @@ func (a *Publishing) admitSpent(who *auth.Principal, p *protocol.Publish) error 
 	if err := who.Require(auth.Publish, p.Event.Topic); err != nil {
 		return cmp.Or(protocol.CheckTopic(p.Event.Topic), err)
 	}
+	if p.Schedule != nil {
+		if err := who.Require(auth.Schedule, p.Event.Topic); err != nil {
+			return err
+		}
+	}
 	return a.admitPermitted(who, p)
 }
 

@@ -36,6 +36,9 @@ func parseAttributes(r *http.Request, topic string) (p protocol.Publish, err err
 		if err := cmp.Or(fromQuery(options, &p.Event), agree("ack", &ack, options["ack"]...), agree("if_match", &ifMatch, options["if_match"]...)); err != nil {
 			return p, err
 		}
+		if p.Schedule, err = wire.ParseSchedule(options); err != nil {
+			return p, err
+		}
 		conditional = conditional || options.Has("if_match")
 	}
 	if p.Ack, err = ParseAck(ack); err != nil {
@@ -66,10 +69,12 @@ func checkOptionHeaders(h http.Header) error {
 		if err != nil {
 			return protocol.BadRequest.Errorf("header %s: %s", protocol.Quote(name), ErrorOf(err).Detail)
 		}
-		if len(meant) == 0 || isTraceHeader(wire.PublishOption(option)) { // the event is delivered as intended
+		option = wire.PublishOption(option)
+		schedules := isTimeOption(option) || option == "schedule_key"
+		if len(meant) == 0 || isTraceHeader(option) || schedules && isImmediate(option, values) { // the event is delivered as intended
 			continue
 		}
-		return protocol.BadRequest.Errorf("the header %s is not supported; use the URL parameter %s", protocol.Quote(name), wire.PublishOption(option))
+		return protocol.BadRequest.Errorf("the header %s is not supported; use the URL parameter %s", protocol.Quote(name), option)
 	}
 	return nil
 }

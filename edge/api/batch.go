@@ -55,6 +55,8 @@ func parseBatchRequest(r *http.Request, topic string) (b batchRequest, err error
 		return b, errSingleOnly("If-Match")
 	case b.Producer != nil:
 		return b, errSingleOnly("Pushd-Producer")
+	case b.Schedule != nil && b.Schedule.Key != "":
+		return b, protocol.BadRequest.Errorf("schedule_key in the URL would make a batch's events replace each other; give each event its own; nothing was stored")
 	case b.Event.ContentType != "":
 		return b, errSingleOnly("the parameter content_type")
 	case isCloudBinary(r.Header):
@@ -168,16 +170,14 @@ func (a *Publishing) countStored(results []broker.Result) []broker.Result {
 
 func (a *Publishing) parseItem(b *batchRequest, item json.RawMessage) (protocol.Publish, error) {
 	if b.isCloud() {
-		return a.cloudItem(item, b.Event.Topic, b.Ack)
+		p, err := a.cloudItem(item, b.Event.Topic, b.Ack)
+		p.Schedule = b.Schedule
+		return p, err
 	}
-	return a.parseEnvelope(item, b.Ack)
-}
-
-func (a *Publishing) parseEnvelope(item json.RawMessage, ack protocol.Ack) (protocol.Publish, error) {
 	if err := checkLong(item); err != nil {
 		return protocol.Publish{}, err
 	}
-	return wire.ParsePublication(item, ack)
+	return wire.ParseBatchEvent(item, &b.Publish)
 }
 
 // checkLong refuses a long event, unless it is long because of its data. Decoding a

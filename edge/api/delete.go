@@ -23,11 +23,11 @@ func unconditional(remove Handler, keys ...string) Handler {
 			values.Del(key)
 		}
 		if len(values) > 0 {
-			return errNarrowedDelete("parameter " + protocol.Quote(slices.Sorted(maps.Keys(values))[0]))
+			return errNarrowedDelete("parameter "+protocol.Quote(slices.Sorted(maps.Keys(values))[0]), keys)
 		}
 		for _, name := range []string{"If-Match", "If-Unmodified-Since", "Range"} {
 			if value := r.Header.Get(name); value != "" && value != "*" {
-				return errNarrowedDelete("header " + name)
+				return errNarrowedDelete("header "+name, keys)
 			}
 		}
 		if r.ContentLength == 0 {
@@ -44,7 +44,7 @@ func unconditional(remove Handler, keys ...string) Handler {
 		if repeatsResource(r, body) {
 			return remove(w, r)
 		}
-		return errNarrowedDelete("request body")
+		return errNarrowedDelete("request body", keys)
 	}
 }
 
@@ -59,6 +59,9 @@ func repeatsResource(r *http.Request, body []byte) bool {
 	return names("id") || names("pattern") || names("topic") && len(fields) == 1
 }
 
-func errNarrowedDelete(what string) error {
+func errNarrowedDelete(what string, keys []string) error {
+	if len(keys) > 0 {
+		return protocol.BadRequest.Errorf("unsupported %s: this DELETE takes only %s, in the URL; nothing was deleted", what, strings.Join(keys, ", "))
+	}
 	return protocol.BadRequest.Errorf("unsupported %s: DELETE removes the whole resource and takes no parameters; nothing was deleted", what)
 }

@@ -63,9 +63,11 @@ func parseEnd(r *http.Request) (p protocol.Publish, err error) {
 	case err != nil:
 	case p.Event.Type != "" && p.Event.Type != protocol.EndType:
 		err = protocol.BadEventType.Errorf("event type %s: the end of a topic has the type %s; put details into its payload or headers", protocol.Quote(p.Event.Type), protocol.EndType)
+	case needsScheduling(p.Schedule):
+		err = protocol.BadRequest.Errorf("the end of a topic cannot be scheduled; remove delay, publish_at and schedule_key")
 	case p.Ack == protocol.AckNone || p.Producer != nil:
 		err = protocol.BadRequest.Errorf("the end of a topic is always stored, exactly once; remove Pushd-Ack: none and the Pushd-Producer headers")
 	}
-	p.Event.ID, p.Event.Type = "", ""
+	p.Event.ID, p.Event.Type, p.Schedule = "", "", nil
 	return p, err
 }

@@ -3,7 +3,7 @@ package api
 import "time"
 
 const (
-	maxRestoreBody   = 16 << 20         // POST /v1/cluster/restore
+	maxRestoreBody   = 16 << 20         // POST /v1/cluster/restore and /v1/cluster/scheduled
 	maxBatchBody     = 16 << 20         // POST /v1/events
 	maxPolicyBody    = 16 << 10         // PUT /v1/policies/…
 	maxChangeBody    = 16 << 10         // POST /v1/cluster/…

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -79,7 +80,11 @@ func (p publishSpan) end(topic string, r *broker.Result) {
 		p.fail(r.Err)
 		return
 	}
-	p.span.SetAttributes(attribute.String("messaging.message.id", r.Published.ID), attribute.Int64("pushd.offset", int64(r.Published.Offset)), attribute.Bool("pushd.duplicate", r.Published.Duplicate))
+	position := attribute.Int64("pushd.offset", int64(r.Published.Offset))
+	if r.ScheduleKey != "" {
+		position = attribute.String("pushd.due", r.Due.UTC().Format(time.RFC3339Nano))
+	}
+	p.span.SetAttributes(attribute.String("messaging.message.id", r.Published.ID), position, attribute.Bool("pushd.duplicate", r.Published.Duplicate))
 }
 
 // endBatch ends the span of a batch. The span has failed if any event has.

@@ -26,12 +26,13 @@ const (
 	Own                          // manage one's own webhooks; for $webhooks
 	Pull                         // pull and settle the events of a consumer; for $consumers.NAME
 	Push                         // register, list and remove a topic's Web Push devices
+	Schedule                     // cancel pending events; with Publish, schedule them; with History, list them
 )
 
 // rightNames are the names of rights in the claim cap.
 var rightNames = map[string]rights{
-	"sub": Subscribe, "pub": Publish, "hist": History, "pres": Presence, "admin": Admin, "end": End, "own": Own, "pull": Pull, "push": Push,
-	"*": Subscribe | Publish | History | Presence | Admin | End | Own | Pull | Push,
+	"sub": Subscribe, "pub": Publish, "hist": History, "pres": Presence, "admin": Admin, "end": End, "own": Own, "pull": Pull, "push": Push, "sched": Schedule,
+	"*": Subscribe | Publish | History | Presence | Admin | End | Own | Pull | Push | Schedule,
 }
 
 // grant gives rights to all topics of a pattern.
@@ -81,7 +82,7 @@ func parseGrant(pattern string, names []string) (g grant, err error) {
 	for _, name := range names {
 		r := rightNames[name]
 		if r == 0 {
-			return g, fmt.Errorf("%s is not a permission; the permissions are sub, pub, hist, pres, end, own, pull, push and admin, and * for all", protocol.Quote(name))
+			return g, fmt.Errorf("%s is not a permission; the permissions are sub, pub, hist, pres, end, own, pull, push, sched and admin, and * for all", protocol.Quote(name))
 		}
 		g.rights |= r
 	}
@@ -132,7 +133,7 @@ func (g *grant) everySystem(topic string) bool {
 
 // Require returns an error if the principal lacks a right to a topic.
 func (p *Principal) Require(want rights, topic string) error {
-	if want&(Publish|Admin|End|Own|Pull|Push) != 0 && p != nil && p.byTicket {
+	if want&(Publish|Admin|End|Own|Pull|Push|Schedule) != 0 && p != nil && p.byTicket {
 		return protocol.Forbidden.Errorf("a ticket is read-only; send the token itself, on a WebSocket as a subprotocol or in a refresh")
 	}
 	if p.may(want, topic) {

@@ -84,6 +84,13 @@ type PublishCommand struct {
 	EventID     string            `json:"event_id,omitempty"`
 	Ack         string            `json:"ack,omitempty"`      // "quorum" (default) or "none"
 	IfMatch     *uint64           `json:"if_match,omitempty"` // the topic's last offset; requires [FeaturePublishIfMatch]
+
+	// These schedule the event, see [ParseSchedule]. They require [FeaturePublishSchedule].
+	Delay       string `json:"delay,omitempty"`      // a duration with its unit, such as 10m
+	PublishAt   string `json:"publish_at,omitempty"` // a time, such as 2026-01-02T15:04:05Z
+	ScheduleKey string `json:"schedule_key,omitempty"`
+
+	emptyKey bool // set by decoding: schedule_key is "", not absent
 }
 
 // Event returns the event to publish.
@@ -158,8 +165,9 @@ type Hello struct {
 
 // The features in a [Hello].
 const (
-	FeatureUnsubscribeSub = "unsubscribe_sub"
-	FeaturePublishIfMatch = "publish_if_match"
+	FeatureUnsubscribeSub  = "unsubscribe_sub"
+	FeaturePublishIfMatch  = "publish_if_match"
+	FeaturePublishSchedule = "publish_schedule"
 )
 
 // Position is a subscription's cursor, sent without an event.

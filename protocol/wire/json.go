@@ -27,7 +27,11 @@ func AppendEnvelope(dst []byte, e *protocol.Event) []byte {
 	dst = AppendString(dst, e.ID)
 	dst = append(dst, `,"time":"`...)
 	dst = AppendTime(dst, e.Time)
-	dst = append(dst, '"')
+	return appendContent(append(dst, '"'), e)
+}
+
+// appendContent appends the fields of an envelope that follow its time.
+func appendContent(dst []byte, e *protocol.Event) []byte {
 	if e.Type != "" {
 		dst = append(dst, `,"type":`...)
 		dst = AppendString(dst, e.Type)

@@ -23,6 +23,7 @@ type option struct {
 	takes    valueKind // in JSON; in a URL every value is text
 	list     bool      // it may have several values
 	onlyList bool      // in JSON, a single value is an error
+	orFalse  bool      // in JSON, false means absent, as null does
 	refusal  string    // if set, the option is known but not supported
 	harmless []string  // values, in lower case, with which an unsupported option asks for what pushd does anyway
 }
@@ -72,7 +73,7 @@ var readOptions = newOptionTable(map[string]option{
 	"reverse":                      lacking(readBackward, "0", "false"),
 	"group groupid consumer consumergroup queue lease": lacking(useConsumer, ""),
 	"durable":        lacking(useConsumer, "0", "false"),
-	"delay schedule": lacking("subscribers receive events at once and in order; remove it", noDelay...),
+	"delay schedule": lacking("subscribers receive events at once and in order; remove it, and give the delay to each publish", noDelay...),
 	"prefix pattern": lacking("put a pattern such as orders.** into topic", ""),
 })
 
@@ -86,14 +87,17 @@ var publishOptions = newOptionTable(map[string]option{
 	"tracestate":                         {name: "tracestate", takes: orBool, list: true},
 	"ack":                                {name: "ack"},
 	"ifmatch":                            {name: "if_match", takes: orNumber},
+	"delay":                              {name: "delay", takes: orNumber, orFalse: true},
+	"publishat":                          {name: "publish_at", takes: orNumber, orFalse: true},
+	"schedulekey":                        {name: "schedule_key", takes: orNumber, orFalse: true},
 	"data":                               {name: "data", takes: anyJSON},
 	"database64":                         {name: "data_base64", takes: anyJSON},
 	"producer producerepoch producerseq": {name: "producer", refusal: "send a producer in the Pushd-Producer headers of POST /v1/topics/{topic}/events"},
 
 	// Other products have these. Ignoring one would deliver the event early, twice or to the wrong readers. Any other
 	// name must stay unrelated, so that a database row or a received event can be published as it is.
-	"delay delayms delayseconds delayuntil defer countdown eta notbefore schedule scheduled scheduleat scheduledat scheduledfor scheduletime cron repeat " +
-		"availableat deliverat deliverafter executeat processat processin publishat runat runafter sendat startat startafter visibleat": lacking("events are delivered at once; remove it, and publish when the event is due", noDelay...),
+	"delayms delayseconds delayuntil defer countdown eta notbefore schedule scheduled scheduleat scheduledat scheduledfor scheduletime cron repeat " +
+		"availableat deliverat deliverafter executeat processat processin runat runafter sendat startat startafter visibleat": lacking("schedule an event, once, with delay (such as 10m) or publish_at", noDelay...),
 	"dedupid dedupeid dedupkey dedupekey deduplicationid deduplicationkey messagededuplicationid msgid": lacking("deduplicate with id", ""),
 
 	"ephemeral skiphistory": lacking(useAckNone, "0", "false"),

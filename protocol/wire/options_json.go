@@ -37,6 +37,7 @@ func (t optionTable) decode(text []byte) (options url.Values, unrelated []string
 	for _, field := range slices.SortedFunc(maps.Keys(fields), compareNames) {
 		switch o, rest := t.find(field); {
 		case o.name == "" && string(fields[field]) == "null":
+		case o.orFalse && string(fields[field]) == "false":
 		case o.refusal != "" && o.isHarmless(strings.Trim(string(fields[field]), `"`)):
 		case o.name == "":
 			unrelated = append(unrelated, field)

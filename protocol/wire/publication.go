@@ -17,7 +17,13 @@ import (
 // WebSocket publish command. ack applies unless the event has its own. text is not kept,
 // and the event is not checked: see [CheckEvent].
 func ParsePublication(text []byte, ack protocol.Ack) (protocol.Publish, error) {
-	s, p := scanner{rest: text}, protocol.Publish{Ack: ack}
+	return ParseBatchEvent(text, &protocol.Publish{Ack: ack})
+}
+
+// ParseBatchEvent is [ParsePublication] with the Ack and Schedule of the batch, which apply unless the event has its
+// own. The batch's schedule must have no key, and the result may share it.
+func ParseBatchEvent(text []byte, batch *protocol.Publish) (protocol.Publish, error) {
+	s, p := scanner{rest: text}, protocol.Publish{Ack: batch.Ack, Schedule: batch.Schedule}
 	if s.publish(&p); s.end() {
 		return p, nil
 	}
@@ -31,18 +37,26 @@ func ParsePublication(text []byte, ack protocol.Ack) (protocol.Publish, error) {
 	if c.IfMatch != nil {
 		return protocol.Publish{}, protocol.BadJSON.Errorf("if_match is for a single event; post it to /v1/topics/{topic}/events, or publish it over a WebSocket")
 	}
-	return c.Publish(ack)
+	return c.publish(batch.Ack, batch.Schedule)
 }
 
 // Publish returns what the command asks for. ack applies unless the command has its own.
 func (p *PublishCommand) Publish(ack protocol.Ack) (publish protocol.Publish, err error) {
+	return p.publish(ack, nil)
+}
+
+func (p *PublishCommand) publish(ack protocol.Ack, batch *protocol.Schedule) (publish protocol.Publish, err error) {
 	if p.Ack != "" {
 		if ack, err = ParseAck(p.Ack); err != nil {
 			return publish, err
 		}
 	}
+	schedule, err := scheduleOptions{delay: p.Delay, at: p.PublishAt, key: p.ScheduleKey, emptyKey: p.emptyKey}.parse(batch)
+	if err != nil {
+		return publish, err
+	}
 	e, err := p.Event()
-	return protocol.Publish{Event: e, Ack: ack, IfMatch: p.IfMatch}, err
+	return protocol.Publish{Event: e, Ack: ack, IfMatch: p.IfMatch, Schedule: schedule}, err
 }
 
 // ParseIfMatch parses the condition of a publish: an offset, with or without quotes.
@@ -104,6 +118,8 @@ func (p *PublishCommand) UnmarshalJSON(text []byte) error {
 		}
 		p.IfMatch = &n
 	}
+	s := scheduleOptionsOf(o)
+	p.Delay, p.PublishAt, p.ScheduleKey, p.emptyKey = s.delay, s.at, s.key, s.emptyKey
 	return p.setHeaders(o)
 }
 

@@ -195,6 +195,9 @@ func appendNumber(dst []byte, name string, n *uint64) []byte {
 
 // AppendPublishedObject appends p as a JSON object.
 func AppendPublishedObject(dst []byte, p *protocol.Published) []byte {
+	if p.ScheduleKey != "" {
+		return appendScheduledResult(dst, p)
+	}
 	dst = append(dst, `{"topic":`...)
 	dst = AppendString(dst, p.Topic)
 	if p.Offset != 0 {

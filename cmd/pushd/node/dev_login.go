@@ -42,7 +42,7 @@ func newDevLogin(c *Config, dir string) (l devLogin, err error) {
 		return token
 	}
 	user := map[string][]string{"**": {"sub", "pub", "hist", "pres"}}
-	l.admin = sign("admin", map[string][]string{"**": {"sub", "pub", "hist", "pres", "end", "push"}, "$**": {"sub", "hist", "admin"}, "$webhooks": {"own"}, "$consumers.*": {"pull"}})
+	l.admin = sign("admin", map[string][]string{"**": {"sub", "pub", "hist", "pres", "end", "push", "sched"}, "$**": {"sub", "hist", "admin"}, "$webhooks": {"own"}, "$consumers.*": {"pull"}})
 	l.ann, l.bob = sign("ann", user), sign("bob", user)
 	if err != nil {
 		return l, &ConfigError{"auth-hs256-key-file", err.Error()}

@@ -58,7 +58,7 @@ func (Endpoint) Open(r *http.Request, subprotocol string) (socket.Protocol, *que
 	case len(q.Selectors) == 0:
 		return nil, nil, protocol.BadTopic.Errorf("no topic named; give at least one topic=…, or offer the subprotocol %s and subscribe later", wire.SubprotocolJSON)
 	}
-	return plain{c}, q, nil
+	return plain{c}, q, api.RefuseDelayedRequest("a message of a WebSocket without a subprotocol", r)
 }
 
 // RefusalCode reports authentication errors by a close code, except to plain clients.

@@ -66,7 +66,7 @@ func (p peer) sendError(id, sub *uint64, e *protocol.Error) {
 func (p peer) hello() {
 	limits := &p.socket.Session().Hub().Limits
 	hello, _ := json.Marshal(wire.Hello{ // cannot fail
-		Features:      []string{wire.FeatureUnsubscribeSub, wire.FeaturePublishIfMatch},
+		Features:      []string{wire.FeatureUnsubscribeSub, wire.FeaturePublishIfMatch, wire.FeaturePublishSchedule},
 		MaxEventBytes: limits.EventBytes, MaxMessageBytes: p.socket.FrameLimit(),
 		MaxSubscriptions: limits.Subscriptions, MaxCommandsPerSecond: limits.CommandsPerSecond,
 	})

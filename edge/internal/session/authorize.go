@@ -119,7 +119,7 @@ func (s *subscription) OnlyNew() bool {
 // AuthorizePublish decides whether the client may publish an event, and validates it.
 func (s *Session) AuthorizePublish(p *protocol.Publish) error {
 	err := s.hub.Publishing.Admit(s.principal, p)
-	if err == nil || protocol.CodeOf(err) != protocol.Forbidden {
+	if err == nil || protocol.CodeOf(err) != protocol.Forbidden || p.Schedule != nil { // no grant includes sched
 		return err
 	}
 	for sub := range s.all {
