@@ -25,5 +25,5 @@ func EncodeShard(s catalog.Shard) []byte {
 // FreesSpace reports whether a full disk must still accept a log entry, because retention or deletion depends on it.
 func FreesSpace(entry []byte) bool {
 	c, err := command.Decode(entry, nil)
-	return err == nil && c.Kind != command.Publish && c.Kind != command.Restore && c.Kind != command.Consumers
+	return err == nil && c.Kind != command.Publish && c.Kind != command.PublishDue && c.Kind != command.Restore && c.Kind != command.Consumers
 }

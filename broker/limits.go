@@ -21,8 +21,9 @@ const (
 
 // Requests.
 const (
-	maxTopicsPage = 1000
-	maxNameBytes  = 255                    // a consumer's id
-	remoteTimeout = 5 * time.Second        // of a question to another node
-	remoteHedge   = 200 * time.Millisecond // without an answer, after which the next replica is asked too
+	maxTopicsPage       = 1000
+	maxPendingPageBytes = 1 << 20                // of a list of pending events, without its last one
+	maxNameBytes        = 255                    // a consumer's id
+	remoteTimeout       = 5 * time.Second        // of a question to another node
+	remoteHedge         = 200 * time.Millisecond // without an answer, after which the next replica is asked too
 )

@@ -57,6 +57,7 @@ var answers = map[uint8]func(b *Broker, ctx context.Context, req []byte) ([]byte
 	internode.Policies:      (*Broker).servePolicies,
 	internode.Compare:       (*Broker).serveCompare,
 	internode.RemovedEvents: (*Broker).serveRemoved,
+	internode.Pending:       (*Broker).servePending,
 }
 
 // Methods lists what [Broker.ServeCall] answers.

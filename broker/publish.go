@@ -32,8 +32,14 @@ func (b *Broker) Publish(ctx context.Context, p *protocol.Publish) (protocol.Pub
 // PublishBatch publishes events of any topics, and returns a result for each. The events of a topic are stored in their
 // order. After an event that fails, later ones of its topic are not attempted.
 func (b *Broker) PublishBatch(ctx context.Context, list []protocol.Publish) []Result {
+	return b.collect(ctx, list, &request{})
+}
+
+// collect submits a request and waits for its results.
+func (b *Broker) collect(ctx context.Context, list []protocol.Publish, r *request) []Result {
 	c := &collector{results: make([]Result, len(list)), answered: make([]bool, len(list)), left: len(list), done: make(chan struct{})}
-	b.Submit(ctx, list, c.add)
+	r.answer = c.add
+	b.submit(ctx, list, r)
 	if len(list) == 0 {
 		return nil
 	}
@@ -148,6 +154,9 @@ func (b *Broker) prepare(p *pending, publish *protocol.Publish) (r Result, answe
 	p.Proposal = command.Proposal{Event: publish.Event, Named: publish.Event.ID != "", IfMatch: publish.IfMatch, Producer: publish.Producer}
 	p.Event.Offset, p.Event.Epoch, p.Event.Time = 0, 0, 0
 	p.noHistory = publish.NoHistory
+	if err := b.prepareStep(p, publish); err != nil {
+		return Result{Index: p.index, Err: err}, true
+	}
 	if err := b.prepareExtended(p, publish.Ack); err != nil {
 		return Result{Index: p.index, Err: err}, true
 	}

@@ -36,13 +36,14 @@ type batcher struct {
 
 // duties is the state of the entries that a leader proposes on its own.
 type duties struct {
-	sendingTime atomic.Bool  // an entry that tells the time is under way
-	trimming    atomic.Bool  // [Broker.logTrims] is under way
-	restoredAt  atomic.Int64 // when this node last proposed a part of a backup, in nanoseconds since 1970
-	needsHolds  atomic.Bool  // a restore exceeds the default limits, which must spare its events
-	maintaining atomic.Bool  // [Retention.maintain] is running
-	compared    atomic.Pointer[comparison]
-	proposing   chan struct{} // capacity 1: held while the leader decides on a change of policies and proposes it
+	sendingTime   atomic.Bool  // an entry that tells the time is under way
+	trimming      atomic.Bool  // [Broker.logTrims] is under way
+	publishingDue atomic.Bool  // [batcher.publishDue] is running
+	restoredAt    atomic.Int64 // when this node last proposed a part of a backup, in nanoseconds since 1970
+	needsHolds    atomic.Bool  // a restore exceeds the default limits, which must spare its events
+	maintaining   atomic.Bool  // [Retention.maintain] is running
+	compared      atomic.Pointer[comparison]
+	proposing     chan struct{} // capacity 1: held while the leader decides on a change of policies and proposes it
 }
 
 // submission is one batch of one node.
@@ -203,6 +204,9 @@ func (b *batcher) proposePublish(ctx context.Context, entry []byte) (any, error)
 	}
 	if err := b.prepare(ctx); err != nil {
 		return nil, err
+	}
+	if command.IsScheduled(entry) {
+		b.broker.options.RaiseFloor(ctx, internode.ScheduledEvents)
 	}
 	return b.replicate(ctx, command.AppendRooms(entry, b.partition.Rooms(entry, (maxEntries-1)*command.MaxEvents)))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/dedupe"
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -51,6 +52,8 @@ type request struct {
 	began       time.Time
 	makesIDs    bool // replicas make the ids that events lack
 	isUnordered bool // its events are of different callers: one that fails does not stop the others
+
+	steps []scheduled.Step // of a cancel or restore, one for each event; nil for publishes
 
 	hasFailed atomic.Bool // failed is not empty
 	mu        sync.Mutex  // guards failed
@@ -376,6 +379,11 @@ func (p *pending) result(s *command.Result, cursors *eventCursors) Result {
 		return Result{Index: p.index, Err: asProtocolError(s.Err)}
 	}
 	id := p.Event.ID
+	if p.Step != nil {
+		return Result{Index: p.index, Published: protocol.Published{
+			Topic: p.Event.Topic, ID: id, Duplicate: s.Duplicate, ScheduleKey: p.Step.Key, Due: time.Unix(0, s.Time), Replaced: s.Offset == 1,
+		}}
+	}
 	if id == "" && s.Position != 0 {
 		id = dedupe.GeneratedID(cursors.salt.EventKey(), p.Event.Topic, s.Position, s.Time)
 	}

@@ -205,7 +205,7 @@ func (b *Broker) EventAt(ctx context.Context, topic string, offset uint64) (*Rec
 	return nil, protocol.Overloaded.Errorf("event %d of topic %s was not found while others were published; retry", offset, topic)
 }
 
-// DeleteTopic deletes a topic with its events. Each reader gets a gap for the events that it has not read.
+// DeleteTopic deletes a topic with its events, also the pending ones. Each reader gets a gap for the events that it has not read.
 func (b *Broker) DeleteTopic(ctx context.Context, topic string) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
@@ -217,8 +217,20 @@ func (b *Broker) DeleteTopic(ctx context.Context, topic string) error {
 	if err != nil { // this node's replica may be far behind, while the leader can still delete
 		return send()
 	}
+	onlyPending := false
+	if before == 0 {
+		onlyPending, _ = SchedulerOf(b).hasPending(ctx, topic) // if this fails, a repeated deletion reports no_such_topic
+	}
 	return internode.Resolve(ctx, send, func() (bool, error) {
+		if onlyPending {
+			if still, err := SchedulerOf(b).hasPending(ctx, topic); still || err != nil {
+				return false, err
+			}
+		}
 		now, err := b.epochOf(ctx, topic)
+		if onlyPending {
+			return now == 0, err // else they were published first
+		}
 		return before != 0 && now != before, err // deleting again would erase what was published since
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -15,6 +16,7 @@ import (
 const (
 	version        = 1
 	versionMakesID = 2 // a publish; the key for generated event ids follows the time
+	newestVersion  = versionMakesID + versionScheduled
 )
 
 const (
@@ -48,6 +50,7 @@ const (
 	flagIfMatch              // the expected last offset follows
 	flagProducer             // a producer's id, epoch and sequence number follow
 	flagMakeID               // the event has no id yet
+	flagStep                 // a step follows
 )
 
 // Proposal is one publish as the log carries it.
@@ -61,6 +64,10 @@ type Proposal struct {
 	Named    bool               // the publisher has chosen the id, which replicas have to remember
 	IfMatch  *uint64            // store only if this is the topic's last offset; nil: in any case
 	Producer *protocol.Producer // nil: the publisher does not number its events
+
+	// Step, unless nil, changes the topic's pending events instead of publishing. The Time of its [Result] is the due
+	// time, and the Offset is 1 if the key was pending.
+	Step *scheduled.Step
 }
 
 // IsRepeatable reports whether replicas recognise a second copy of the event.
@@ -73,6 +80,9 @@ func (p *Proposal) IsPublish(number uint64) bool { return number != 0 && number 
 // Size returns about how many bytes the proposal takes in the log.
 func (p *Proposal) Size() int {
 	n := 64 + len(p.Event.Topic) + len(p.Event.ID) + len(p.Event.Type) + len(p.Event.ContentType) + len(p.Event.Sender) + len(p.Event.Data)
+	if p.Step != nil {
+		n += 16 + len(p.Step.Key)
+	}
 	for _, h := range p.Event.Headers {
 		n += len(h.Name) + len(h.Value) + 4
 	}
@@ -80,13 +90,17 @@ func (p *Proposal) Size() int {
 }
 
 func AppendProposal(dst []byte, p *Proposal) []byte {
-	dst = append(dst, flagNamed*wire.Bit(p.Named)|flagIfMatch*wire.Bit(p.IfMatch != nil)|flagProducer*wire.Bit(p.Producer != nil)|flagMakeID*wire.Bit(p.Event.ID == ""))
+	dst = append(dst, flagNamed*wire.Bit(p.Named)|flagIfMatch*wire.Bit(p.IfMatch != nil)|flagProducer*wire.Bit(p.Producer != nil)|
+		flagMakeID*wire.Bit(p.Event.ID == "")|flagStep*wire.Bit(p.Step != nil))
 	if p.IfMatch != nil {
 		dst = binary.AppendUvarint(dst, *p.IfMatch)
 	}
 	if p.Producer != nil {
 		dst = wire.AppendBytes(dst, p.Producer.ID)
 		dst = wire.AppendUvarints(dst, p.Producer.Epoch, p.Producer.Seq)
+	}
+	if p.Step != nil {
+		dst = p.Step.Append(dst)
 	}
 	return wire.AppendEvent(dst, &p.Event)
 }
@@ -100,6 +114,9 @@ func ReadProposal(r *wire.BinaryReader) (p Proposal) {
 	}
 	if flags&flagProducer != 0 {
 		p.Producer = &protocol.Producer{ID: r.Text(protocol.MaxLabelBytes), Epoch: r.Uvarint(), Seq: r.Uvarint()}
+	}
+	if flags&flagStep != 0 {
+		p.Step = new(scheduled.ReadStep(r))
 	}
 	p.Event = r.ReadEvent()
 	return p
@@ -123,6 +140,9 @@ func skipConditions(r *wire.BinaryReader) (flags byte) {
 		r.Bytes(protocol.MaxLabelBytes)
 		r.Uvarint()
 		r.Uvarint()
+	}
+	if flags&flagStep != 0 {
+		scheduled.ReadStep(r)
 	}
 	return flags
 }
@@ -174,6 +194,7 @@ type Command struct {
 	Policies  PolicyChange
 	Split     SplitStep
 	Trim      Trim
+	Due       scheduled.Budget
 }
 
 // Decode reads an entry. Strings share the memory of the entry, which must never change. room is used for the proposals
@@ -181,8 +202,8 @@ type Command struct {
 func Decode(entry []byte, room []Proposal) (c Command, err error) {
 	r := wire.NewSharedReader(entry)
 	v := r.Byte()
-	if v == 0 || v > versionTrims {
-		return c, fmt.Errorf("%w: log entry of version %d, this pushd reads %d; upgrade this node", ErrNewer, v, versionTrims)
+	if v == 0 || v > newestVersion {
+		return c, fmt.Errorf("%w: log entry of version %d, this pushd reads %d; upgrade this node", ErrNewer, v, newestVersion)
 	}
 	if c.Kind, c.Time = Kind(r.Byte()), int64(r.Uvarint()); baseVersion(v) == versionMakesID {
 		c.IDKey = r.Fixed64()
@@ -216,6 +237,8 @@ func Decode(entry []byte, room []Proposal) (c Command, err error) {
 		c.Policies.Trims = v >= versionTrims
 	case TrimTopics:
 		c.Trim = readTrim(r)
+	case PublishDue:
+		c.Due = scheduled.Budget{Events: int(r.Uvarint()), Bytes: int(r.Uvarint())}
 	case Split:
 		c.Split = ReadSplitStep(r)
 	case LoseQuorum:

@@ -16,10 +16,14 @@ func FinishPublish(entry []byte) []byte {
 		r.Fixed64()
 	}
 	for range r.Count(MaxEvents, MinProposalBytes) {
-		if SkipProposal(r); r.SawExtended() {
-			entry[0] += versionExtended
-			break
+		if skipConditions(r)&flagStep != 0 {
+			entry[0] += versionScheduled
+			return entry
 		}
+		r.SkipEvent()
+	}
+	if r.SawExtended() {
+		entry[0] += versionExtended
 	}
 	return entry
 }

@@ -28,10 +28,10 @@ type Room struct {
 
 // AppendRooms adds rooms to the result of [FinishPublish]. Without any, the entry keeps its version.
 func AppendRooms(entry []byte, rooms []Room) []byte {
-	if len(rooms) == 0 {
+	if len(rooms) == 0 && !IsScheduled(entry) {
 		return entry
 	}
-	entry[0] = baseVersion(entry[0]) + versionHolds
+	entry[0] = max(entry[0], baseVersion(entry[0])+versionHolds)
 	entry = binary.AppendUvarint(entry, uint64(len(rooms)))
 	for _, room := range rooms {
 		entry = wire.AppendUvarints(wire.AppendBytes(entry, room.Topic), room.LastOffset, room.Bytes)

@@ -29,9 +29,13 @@ type positionQuestion struct {
 
 // HasAllAcked reports whether the replica here certainly has everything that was acknowledged. Without a round trip,
 // only a partition's single replica does.
-func (s *Set) HasAllAcked(partition uint16) bool {
+func (s *Set) HasAllAcked(partition uint16) bool { return s.Confirms(endedContext, partition) }
+
+// Confirms reports whether a quorum confirms that this node leads a partition. Its replica then has everything that was
+// acknowledged before the call.
+func (s *Set) Confirms(ctx context.Context, partition uint16) bool {
 	log := s.Log(partition)
-	return log != nil && confirm(endedContext, log) == nil
+	return log != nil && confirm(ctx, log) == nil
 }
 
 // endedContext makes calls return at once.

@@ -28,10 +28,11 @@ const (
 	SplitStreams                     // a parallel reader works on several events of a stream at a time
 	Holds                            // retention keeps unfinished events, and full topics refuse publishes
 	LoggedTrims                      // webhooks hold events too, also against age, and the leader logs what held topics lose
+	ScheduledEvents                  // partitions hold events that are published later
 )
 
 // Newest returns the peer protocol version of this build. It is not a constant, because it rises between releases.
-func Newest() uint8 { return 11 }
+func Newest() uint8 { return 12 }
 
 var since = [...]uint8{
 	CheckedFrames:   2,
@@ -65,6 +66,8 @@ var since = [...]uint8{
 	Holds: 10,
 
 	LoggedTrims: 11,
+
+	ScheduledEvents: 12,
 }
 
 // Since returns the first peer protocol version that has the feature.

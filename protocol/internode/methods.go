@@ -18,6 +18,7 @@ const (
 	Policies      uint8 = 15 // log the policies of a catalog index, on a partition's leader
 	Compare       uint8 = 16 // how many retained events the calling replica lacks
 	RemovedEvents uint8 = 17 // up to where topics have lost their events, on a partition's leader
+	Pending       uint8 = 18 // a page of a partition's scheduled events, on its leader
 
 	// Package presence.
 	Tally   uint8 = 190 // how many members a node has in each topic

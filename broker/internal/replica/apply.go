@@ -73,12 +73,18 @@ func (p *Replica) applyCommand(c *command.Command) any {
 		results := make([]command.Result, len(c.Proposals))
 		p.records, p.rooms = make([]segment.Record, len(c.Proposals)), roomsOf(c.Rooms)
 		for i := range c.Proposals {
-			results[i] = p.publish(&c.Proposals[i], c.IDKey)
+			if q := &c.Proposals[i]; q.Step != nil {
+				results[i] = p.applyStep(q, c.Time)
+			} else {
+				results[i] = p.publish(q, c.IDKey)
+			}
 		}
 		p.trimGrown()
 		clear(c.Proposals) // they refer to the entry
 		p.proposals, p.rooms = c.Proposals, nil
 		return results
+	case command.PublishDue:
+		p.publishDue(c)
 	case command.Delete:
 		if err := p.delete(c.Topic); err != nil {
 			return err
@@ -225,6 +231,9 @@ func (p *Replica) storeNext(t *topics.Topic, e protocol.Event) (stored protocol.
 	if e.End != t.Ended() {
 		t.EnsurePast().Ended = e.End
 	}
+	if e.End {
+		p.pending.RemoveTopic(t.Name)
+	}
 	p.extended = p.extended || wire.IsExtended(&e)
 	p.trimTopic(t, before, 0)
 	p.watchIfLarge(t)
@@ -261,8 +270,11 @@ func (p *Replica) delete(name string) error {
 	if !p.Shard().Owns(name) {
 		return MovedError(p.id)
 	}
-	t := p.topics.Find(name)
+	t, hadPending := p.topics.Find(name), p.pending.RemoveTopic(name)
 	if t == nil || !t.Exists() {
+		if hadPending {
+			return nil
+		}
 		return protocol.NoSuchTopic.Errorf("there is no topic %s", name)
 	}
 	past := t.EnsurePast()

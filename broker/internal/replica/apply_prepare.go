@@ -38,6 +38,8 @@ func (p *Replica) prepare(c *command.Command, bytes int) {
 	switch c.Kind {
 	case command.Publish:
 		p.prepareEvents(len(c.Proposals), bytes, func(i int) *protocol.Event { return &c.Proposals[i].Event })
+	case command.PublishDue:
+		p.prepareDue(c)
 	case command.Restore:
 		p.prepareEvents(len(c.Backup.Events), bytes, func(i int) *protocol.Event { return &c.Backup.Events[i] })
 	case command.Delete:

@@ -67,7 +67,8 @@ func (e *eraser) begin(p *Replica, now time.Time) bool {
 		e.due, e.dueSince = schedule.due, now
 	}
 	if e.due != 0 && now.Sub(e.dueSince) >= eraseIdle {
-		e.due, schedule.due, schedule.ready = 0, 0, p.position
+		e.due = 0
+		schedule.makeReady(p.position)
 	}
 	if schedule.shared && !p.catalog().Splitting() {
 		schedule.shared, schedule.ready = false, max(schedule.ready, p.lineage.Load().shared)

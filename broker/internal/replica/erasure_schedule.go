@@ -25,14 +25,19 @@ type erasureSchedule struct {
 // applied is called after each log entry. The active segment ends by log time, so that replicas under load end it at
 // the same position and their later segments stay identical.
 func (e *erasureSchedule) applied(p *Replica, kind command.Kind, result any) {
-	if due := p.time + int64(eraseDelay); kind == command.Delete && result == nil && (e.due == 0 || due < e.due) {
+	// A topic that never existed may have had pending events, which the log keeps even if they were canceled.
+	deleted := kind == command.Delete && (result == nil || p.pending.Used())
+	if due := p.time + int64(eraseDelay); deleted && (e.due == 0 || due < e.due) {
 		e.due = due
 	}
 	if e.enabled && e.due != 0 && p.time >= e.due {
 		p.segments[len(p.segments)-1].End()
-		e.due, e.ready = 0, p.position
+		e.makeReady(p.position)
 	}
 }
+
+// makeReady hands the waiting deletions to the next pass. A partition with only pending events is still at position 0.
+func (e *erasureSchedule) makeReady(position uint64) { e.due, e.ready = 0, max(1, position) }
 
 // restored schedules a pass if the restored state shows that a topic may have been deleted: whether it was erased is
 // not known.
@@ -40,7 +45,7 @@ func (e *erasureSchedule) restored(p *Replica) {
 	if len(p.segments) > 0 && p.segments[0].First <= p.lineage.Load().shared {
 		e.split()
 	}
-	deleted := len(p.deletedTopics) > 0 || p.forgotten > 0
+	deleted := len(p.deletedTopics) > 0 || p.forgotten > 0 || p.pending.Used()
 	for _, t := range p.tombstones.ByName {
 		for _, old := range t.DeletedEpochs() {
 			deleted = deleted || old.Reason == protocol.GapDeleted

@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/dedupe"
+	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
 )
@@ -20,11 +22,13 @@ type File struct {
 // Snapshot is a partition's state after one log entry: a small encoded part, and the segments as they were.
 type Snapshot struct {
 	partition *Replica
-	head      []byte         // the encoded state up to the topics
-	topics    []topics.Topic // copies; there may be a million, so they are encoded later
-	deleted   []byte         // the encoded state between the topics and the event ids
-	ids       *dedupe.IDs    // shares its entries with the partition's table; encoded later too
-	rest      []byte         // the encoded state after the event ids
+	head      []byte          // the encoded state up to the topics
+	topics    []topics.Topic  // copies; there may be a million, so they are encoded later
+	deleted   []byte          // the encoded state between the topics and the event ids
+	ids       *dedupe.IDs     // shares its entries with the partition's table; encoded later too
+	rest      []byte          // the encoded state after the event ids
+	pending   *scheduled.View // encoded last; nil if the state has no such part
+	shard     catalog.Shard   // whose pending events are encoded
 	files     []File
 	segments  []*segment.Segment
 	growing   *segment.Segment // the segment that takes more records; nil if there is none
@@ -73,6 +77,9 @@ func (p *Replica) capture(list []topics.Topic, count int) *Snapshot {
 	}
 	snapshot.head, snapshot.topics, snapshot.deleted = p.encodeHead(count), list, p.encodeDeleted()
 	snapshot.ids, snapshot.rest = p.dedupe.StartCopy().IDs, p.encodeRest(snapshot.segments)
+	if p.pending.Used() {
+		snapshot.pending, snapshot.shard = p.pending.View(), p.Shard()
+	}
 	return snapshot
 }
 
@@ -109,5 +116,5 @@ func (s *Snapshot) Committed() {
 
 // Release drops the state.
 func (s *Snapshot) Release() {
-	s.head, s.topics, s.deleted, s.ids, s.rest, s.segments = nil, nil, nil, nil, nil, nil
+	s.head, s.topics, s.deleted, s.ids, s.rest, s.pending, s.segments = nil, nil, nil, nil, nil, nil, nil
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
@@ -26,10 +27,11 @@ const (
 	stateWithFlags    = 4    // version 2, then flags and their parts; written only if a flag other than hasPolicies is set
 	stateWithHolds    = 5    // version 4 with the flag hasHolds
 	stateWithTrims    = 6    // version 5 with the flag hasTrims
+	stateWithPending  = 7    // version 6 with the flag hasPending
 	stateChunk        = 1024 // topics that are written at once
 )
 
-// Flags of state versions 4 to 6. The parts that they announce follow in this order.
+// Flags of state versions 4 to 7. The parts that they announce follow in this order.
 const (
 	hasPolicies  = 1 << iota
 	hasExtended  // events with a sender or an end were stored; it has no part
@@ -38,13 +40,14 @@ const (
 	hasUnlogged  // the position of the last removal that does not follow from the log
 	hasHolds     // the policies' part has the holders; this part has their progress from before replays
 	hasTrims     // the holders have the rules of peer protocol 11; this part has the time of the last restore
-	stateFlagsEnd
+	hasPending   // scheduling was used; this part has the pending events. It is the last bit of the byte
 )
 
 // stateFlags returns what the state has beyond version 2. p.mu is held.
 func (p *Replica) stateFlags() byte {
 	flags := hasPolicies*wire.Bit(p.policies.isLogged()) | hasExtended*wire.Bit(p.extended) | hasForgotten*wire.Bit(p.tombstones.Dropped.Stored) |
-		hasLineage*wire.Bit(p.lineage.Load().isUsed()) | hasHolds*wire.Bit(p.policies.logged.Load().Holds()) | hasTrims*wire.Bit(p.Policies().Trims())
+		hasLineage*wire.Bit(p.lineage.Load().isUsed()) | hasHolds*wire.Bit(p.policies.logged.Load().Holds()) | hasTrims*wire.Bit(p.Policies().Trims()) |
+		hasPending*wire.Bit(p.pending.Used())
 	if u := p.policies.unlogged; u.stored || u.upTo > 0 && flags > hasPolicies {
 		flags |= hasUnlogged
 	}
@@ -57,7 +60,7 @@ func (p *Replica) decodeOptional(version byte, r *wire.BinaryReader) error {
 	if version >= stateWithFlags {
 		flags = r.Byte()
 	}
-	if flags >= stateFlagsEnd {
+	if flags&hasPending != 0 && version < stateWithPending {
 		return fmt.Errorf("partition %d: snapshot with unknown flags %#x; start it with the version that wrote it", p.id, flags)
 	}
 	if flags&hasPolicies != 0 {
@@ -78,6 +81,9 @@ func (p *Replica) decodeOptional(version byte, r *wire.BinaryReader) error {
 	if flags&hasTrims != 0 {
 		p.restoredAt = int64(r.Uvarint())
 	}
+	if flags&hasPending != 0 {
+		p.pending = scheduled.Read(r)
+	}
 	p.extended = flags&hasExtended != 0
 	return nil
 }
@@ -97,7 +103,9 @@ type snapshotSegment struct {
 // encodeHead encodes what comes before the topics. p.mu is held.
 func (p *Replica) encodeHead(topicCount int) []byte {
 	b := []byte{stateVersion}
-	if flags := p.stateFlags(); flags&hasTrims != 0 {
+	if flags := p.stateFlags(); flags&hasPending != 0 {
+		b[0] = stateWithPending
+	} else if flags&hasTrims != 0 {
 		b[0] = stateWithTrims
 	} else if flags&hasHolds != 0 {
 		b[0] = stateWithHolds
@@ -174,13 +182,18 @@ func (s *Snapshot) writeState(to io.Writer) error {
 	if _, err := w.Write(s.rest); err != nil {
 		return err
 	}
+	if s.pending != nil {
+		if err := s.pending.Write(w, s.shard.Owns); err != nil {
+			return err
+		}
+	}
 	_, err := to.Write(binary.LittleEndian.AppendUint32(nil, sum.Sum32()))
 	return err
 }
 
 func checkStateVersion(v byte) error {
-	if v < stateVersion || v > stateWithTrims {
-		return fmt.Errorf("snapshot of version %d, this pushd reads version %d to %d; start it with the version that wrote it", v, stateVersion, stateWithTrims)
+	if v < stateVersion || v > stateWithPending {
+		return fmt.Errorf("snapshot of version %d, this pushd reads version %d to %d; start it with the version that wrote it", v, stateVersion, stateWithPending)
 	}
 	return nil
 }

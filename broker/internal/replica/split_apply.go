@@ -53,7 +53,7 @@ func (p *Replica) becomeChild() {
 }
 
 // dropForeign removes the topics of other partitions, in time that does not depend on their events. Segments count
-// those as retained until an erasure pass reaches them. Producers are hashed, so they stay and age out.
+// those as retained until an erasure pass reaches them. Producers and the ids of steps are hashed, so they stay and age out.
 func (p *Replica) dropForeign() {
 	shard := p.Shard()
 	p.topics.RemoveFunc(func(name string) bool { return !shard.Owns(name) })
@@ -63,7 +63,9 @@ func (p *Replica) dropForeign() {
 			epochs[t.Epoch] = true
 		}
 	}
+	epochs[stepEpoch] = true
 	p.dedupe = p.dedupe.Retain(epochs)
+	p.pending.Keep(shard.Owns)
 	maps.DeleteFunc(p.tombstones.ByName, func(name string, _ *topics.Topic) bool { return !shard.Owns(name) })
 	p.deletedTopics = slices.DeleteFunc(p.deletedTopics, func(name string) bool { return !shard.Owns(name) })
 	for _, c := range p.consumers.List() {

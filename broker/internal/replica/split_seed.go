@@ -80,9 +80,10 @@ func (p *Replica) captureSeed(split catalog.Split, heir *Replica) (child *Snapsh
 	seed.lineage.Store(p.lineage.Load())
 	seed.dedupe, ids.split, ids.indexes = recent, split, segment.VerifiedOf(p.segments)
 	heir.inheritedIDs.put(ids)
-	moved := p.topics.CopyFunc(catalog.Shard{Partition: split.Child, Modulus: p.lineage.Load().freeze.Modulus}.Owns)
+	shard := catalog.Shard{Partition: split.Child, Modulus: p.lineage.Load().freeze.Modulus}
+	moved := p.topics.CopyFunc(shard.Owns)
 	child = seed.capture(moved, len(moved))
-	child.files, child.shareTo = append(child.files, ids.file), heir.dir
+	child.files, child.shareTo, child.shard = append(child.files, ids.file), heir.dir, shard
 	return child, nil
 }
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/dedupe"
+	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
 )
@@ -21,6 +22,7 @@ type replicatedState struct {
 	producers     *dedupe.Producers
 	consumers     consumer.Set
 	beforeRewind  rewinds
+	pending       *scheduled.Set
 	segments      []*segment.Segment
 
 	lostUpTo  uint64 // position of the newest event, of any topic, that can no longer be read
@@ -39,6 +41,6 @@ type replicatedState struct {
 func newReplicatedState() replicatedState {
 	return replicatedState{
 		topics: topics.NewTable(), tombstones: topics.NewTombstones(), dedupe: dedupe.NewIDs(), producers: dedupe.NewProducers(),
-		consumers: consumer.Set{}, beforeRewind: rewinds{},
+		consumers: consumer.Set{}, beforeRewind: rewinds{}, pending: scheduled.New(),
 	}
 }

@@ -32,6 +32,8 @@ const (
 	FormatHolds = 4
 	// FormatTrims is the same for version 11.
 	FormatTrims = 5
+	// FormatScheduled is the same for version 12.
+	FormatScheduled = 6
 
 	// PeersFile stores the other nodes' last gossip addresses.
 	PeersFile = "peers.json"
@@ -115,8 +117,8 @@ func (d *Dir) load() error {
 	if err := json.Unmarshal(text, &d.Identity); err != nil || d.NodeID == "" {
 		return fmt.Errorf("%s is damaged (%v); if the other replicas are healthy, move the data directory away and join again as a new node", filepath.Join(d.Path, identityFile), err)
 	}
-	if d.Format < identityFormat || d.Format > FormatTrims {
-		return fmt.Errorf("%s has format %d, this pushd knows format %d; use the pushd that wrote it", d.Path, d.Format, FormatTrims)
+	if d.Format < identityFormat || d.Format > FormatScheduled {
+		return fmt.Errorf("%s has format %d, this pushd knows format %d; use the pushd that wrote it", d.Path, d.Format, FormatScheduled)
 	}
 	if d.Left {
 		return d.MayNotReturn()

@@ -1,0 +1,21 @@
+package command
+
+import "github.com/pushd/pushd/protocol/wire"
+
+// versionScheduled is added to version 1 or 2 of the entries that need peer protocol 12: a [PublishDue], and a publish
+// in which a proposal has a step. Such a publish always ends with rooms. No entry has version 8.
+const versionScheduled = 8
+
+// PublishDue is the kind of an entry that publishes the first pending events that are due at its time. It names none, so
+// it is correct whichever cancels, replacements and other such entries precede it in the log.
+const PublishDue Kind = 16
+
+// IsScheduled reports whether an entry needs peer protocol 12.
+func IsScheduled(entry []byte) bool { return len(entry) > 0 && entry[0] > versionScheduled }
+
+// EncodePublishDue returns a [PublishDue] that stops once it has published the given events or bytes.
+func EncodePublishDue(now int64, events, bytes int) []byte {
+	entry := wire.AppendUvarints(appendHead(nil, PublishDue, now), uint64(events), uint64(bytes))
+	entry[0] += versionScheduled
+	return entry
+}
