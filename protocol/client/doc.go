@@ -19,6 +19,9 @@
 //     the order in which they are written.
 //   - [Client.Publisher] publishes many independent events at once.
 //
+// An [Event] with a Delay or a PublishAt is stored now and published later. Until then,
+// [Client.Scheduled] lists it and [Client.CancelScheduled] cancels it.
+//
 // # Subscribing
 //
 // A [Subscription] returns each event once, in its topic's order. It reconnects by

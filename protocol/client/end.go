@@ -24,6 +24,9 @@ func (c *Client) End(ctx context.Context, topic string, data []byte) (protocol.P
 // Data, ContentType and Headers, and needs the permission end. If the topic has ended
 // already, the result is a duplicate.
 func (c *Client) EndEvent(ctx context.Context, event Event, o PublishOptions) (result protocol.Published, err error) {
+	if event.isScheduled() {
+		return result, protocol.BadRequest.Errorf("the end of a topic cannot be scheduled; omit Delay, PublishAt and ScheduleKey")
+	}
 	event.Type = ""
 	if err := event.check(); err != nil {
 		return result, err

@@ -30,6 +30,13 @@ type Event struct {
 	Sender      string `json:",omitempty"` // the sub of the publisher's token, set by the server; "" for an API key
 	End         bool   `json:",omitempty"` // the topic ends with this event; see [Client.End]
 
+	// These schedule the event: it is stored now and published when it is due, at most [protocol.MaxScheduleAhead]
+	// later. That needs the sched permission. The result has ScheduleKey and Due instead of an offset. A ScheduleKey
+	// alone schedules the event for now, so a Delay of zero still replaces the key's pending event.
+	Delay       time.Duration `json:",omitempty"` // counted from when the event is stored; not negative
+	PublishAt   time.Time     `json:",omitzero"`  // instead of Delay; a past time is due at once
+	ScheduleKey string        `json:",omitempty"` // names the pending event in its topic, and replaces the one that has it; the default is the id
+
 	// Deprecated: Use [PublishOptions].
 	Producer *protocol.Producer `json:"-"`
 	// Deprecated: Use [PublishOptions].
@@ -59,6 +66,9 @@ func (e *Event) check() error {
 	if err := wire.CheckEvent(&stored, protocol.MaxEventBytes); err != nil {
 		return err
 	}
+	if err := e.checkSchedule(); err != nil {
+		return err
+	}
 	if e.ID == "" {
 		e.ID = newID()
 	}
@@ -80,6 +90,10 @@ func (e *Event) appendFields(dst []byte) []byte {
 			dst = append(append(dst, `,"headers":`...), headers...)
 		}
 	}
+	e.eachScheduleOption(func(name, value string) {
+		dst = wire.AppendString(append(dst, ','), name)
+		dst = wire.AppendString(append(dst, ':'), value)
+	})
 	return wire.AppendData(dst, &protocol.Event{ContentType: e.ContentType, Data: e.Data})
 }
 

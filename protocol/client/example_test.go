@@ -77,6 +77,34 @@ func ExampleClient_PublishEvent() {
 	// Output: order-9 3 <nil>
 }
 
+func ExampleClient_CancelScheduled() {
+	ctx := context.Background()
+	c := newClient()
+	defer c.Close()
+	reminder := client.Event{Topic: "orders.eu", Data: []byte("still unpaid"), Delay: time.Hour, ScheduleKey: "order-9"}
+	if _, err := c.PublishEvent(ctx, reminder, client.PublishOptions{}); err != nil {
+		panic(err)
+	}
+
+	// The order is paid within the hour, so the reminder is never published.
+	wasPending, err := c.CancelScheduled(ctx, "orders.eu", "order-9")
+	fmt.Println(wasPending, err)
+	// Output: true <nil>
+}
+
+func ExampleClient_Scheduled() {
+	c := newClient()
+	defer c.Close()
+	page, err := c.Scheduled(context.Background(), protocol.ScheduledQuery{Pattern: "orders.*"})
+	if err != nil {
+		panic(err)
+	}
+	for _, pending := range page.Events {
+		fmt.Println(pending.Event.Topic, pending.Key, pending.Due.Format(time.RFC3339))
+	}
+	// Output: orders.eu order-8 2030-01-02T09:00:00Z
+}
+
 func ExampleClient_PublishBatch() {
 	c := newClient()
 	defer c.Close()
@@ -274,6 +302,13 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			answer.Results = append(answer.Results, wire.PublishResult{Published: s.add(e)})
 		}
 		_ = json.NewEncoder(w).Encode(answer)
+	case r.URL.Path == "/v1/scheduled":
+		_, _ = io.WriteString(w, `{"scheduled":[{"topic":"orders.eu","id":"r8","data":"","schedule_key":"order-8","due":"2030-01-02T09:00:00Z","seq":1}]}`)
+	case r.URL.Path == "/v1/topics/orders.eu/scheduled":
+		w.WriteHeader(http.StatusNoContent)
+	case r.URL.Query().Has("delay"):
+		delay, _ := time.ParseDuration(r.URL.Query().Get("delay"))
+		_ = json.NewEncoder(w).Encode(protocol.Published{Topic: "orders.eu", Due: time.Now().Add(delay)})
 	case r.Method == http.MethodPost:
 		body, _ := io.ReadAll(r.Body)
 		data, _ := json.Marshal(string(body))

@@ -45,6 +45,7 @@ func (c *Client) PublishEvent(ctx context.Context, event Event, o PublishOptions
 	for name, value := range event.Headers {
 		q.Set("header."+name, value)
 	}
+	event.eachScheduleOption(q.Set)
 	path := "/v1/topics/" + url.PathEscape(event.Topic) + "/events?" + q.Encode()
 	header := o.header(event.ContentType)
 	setIfPlain(header, "Pushd-Event-Id", event.ID)
@@ -57,7 +58,10 @@ func (c *Client) PublishEvent(ctx context.Context, event Event, o PublishOptions
 		if err != nil {
 			return err
 		}
-		return parse(body, &result)
+		if err := parse(body, &result); err != nil {
+			return err
+		}
+		return checkDue(event.isScheduled(), &result)
 	}
 	if o.Producer == nil {
 		err = send()
@@ -104,18 +108,24 @@ func (c *Client) PublishBatch(ctx context.Context, events []Event) ([]protocol.P
 	// a time, and after a failure everything from the first event that failed is sent
 	// again. A request that was given up does no harm if it is still served: whoever
 	// stores an event first has stored all before it.
-	lines := make([][]byte, len(events))
+	lines := make([]batchLine, len(events))
 	for i, event := range events {
 		if err := event.checkUnconditional(protocol.AckQuorum); err != nil {
 			return nil, fmt.Errorf("event %d: %w", i+1, err)
 		}
-		lines[i] = event.envelope()
+		lines[i] = batchLine{text: event.envelope(), scheduled: event.isScheduled()}
 	}
 	return c.pinned().publishAll(ctx, lines)
 }
 
+// batchLine is an encoded event of a batch.
+type batchLine struct {
+	text      []byte
+	scheduled bool
+}
+
 // publishAll sends lines at the pace at which their topics take them.
-func (c *Client) publishAll(ctx context.Context, lines [][]byte) ([]protocol.Published, error) {
+func (c *Client) publishAll(ctx context.Context, lines []batchLine) ([]protocol.Published, error) {
 	deadline := time.Now().Add(c.options.MaxWait)
 	results, err := c.publishUntilFull(ctx, deadline, lines)
 	for stored := results; isFull(err); results = append(results, stored...) {
@@ -137,7 +147,7 @@ func (c *Client) awaitRoom(ctx context.Context, deadline time.Time, err error) b
 }
 
 // publishUntilFull sends lines in as many requests as the limits and failures require.
-func (c *Client) publishUntilFull(ctx context.Context, deadline time.Time, lines [][]byte) ([]protocol.Published, error) {
+func (c *Client) publishUntilFull(ctx context.Context, deadline time.Time, lines []batchLine) ([]protocol.Published, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	results := make([]protocol.Published, 0, len(lines))
@@ -185,10 +195,10 @@ func (e *Event) envelope() []byte {
 }
 
 // requestLength returns how many of lines one request takes, at least one.
-func requestLength(lines [][]byte) int {
+func requestLength(lines []batchLine) int {
 	size := 0
 	for n, line := range lines {
-		if size += len(line) + 1; n == protocol.MaxBatchEvents || n > 0 && size > batchBytes {
+		if size += len(line.text) + 1; n == protocol.MaxBatchEvents || n > 0 && size > batchBytes {
 			return n
 		}
 	}
@@ -197,10 +207,10 @@ func requestLength(lines [][]byte) int {
 
 // publishLines sends lines in one request and returns what was stored up to the
 // first failure. stored is nil if the request failed as a whole.
-func (c *Client) publishLines(ctx context.Context, lines [][]byte) (stored []protocol.Published, err error) {
+func (c *Client) publishLines(ctx context.Context, lines []batchLine) (stored []protocol.Published, err error) {
 	var body []byte
 	for _, line := range lines {
-		body = append(append(body, line...), '\n')
+		body = append(append(body, line.text...), '\n')
 	}
 	text, err := c.retry(ctx, request{
 		method: http.MethodPost, path: "/v1/events", header: http.Header{"Content-Type": {"application/x-ndjson"}}, body: body,
@@ -216,9 +226,12 @@ func (c *Client) publishLines(ctx context.Context, lines [][]byte) (stored []pro
 		return nil, fmt.Errorf("the server returned results for %d of %d events", len(answer.Results), len(lines))
 	}
 	stored = make([]protocol.Published, 0, len(lines))
-	for _, r := range answer.Results {
+	for i, r := range answer.Results {
 		if r.Error != nil {
 			return stored, r.Error.Err()
+		}
+		if err := checkDue(lines[i].scheduled, &r.Published); err != nil {
+			return stored, err
 		}
 		stored = append(stored, r.Published)
 	}

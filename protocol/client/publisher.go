@@ -70,6 +70,9 @@ func (p *Publisher) Publish(ctx context.Context, event Event) (protocol.Publishe
 	}
 	for began := time.Now(); ; {
 		result, err := p.send(ctx, &event, time.Since(began))
+		if err == nil {
+			return result, checkDue(event.isScheduled(), &result)
+		}
 		wait := retryAfter(err)
 		if !isFull(err) || !p.client.waitsForRoom(err) || time.Since(began)+wait >= p.client.options.MaxWait {
 			return result, err
