@@ -59,11 +59,14 @@ type Delivery struct {
 // Deprecated: Use [Subscription.Buffered].
 func (s *Subscription) Ready() bool { return s.Buffered() > 0 }
 
-// ReadSnapshot calls part for each part of a snapshot file.
+// ReadSnapshot calls part for each part of a snapshot file, except pending events.
 //
 // Deprecated: Use [wire.ReadSnapshot].
 func ReadSnapshot(r io.Reader, part func(protocol.SnapshotPart) error) error {
 	return wire.ReadSnapshot(r, func(p wire.SnapshotPart) error {
+		if p.Scheduled != nil {
+			return nil // callers expect one of the fields to be set
+		}
 		converted := protocol.SnapshotPart{Event: p.Event}
 		if h := p.Head; h != nil {
 			converted.Head = &protocol.SnapshotHead{ClusterID: h.ClusterID, Taken: h.Taken, Partitions: h.Partitions, Policies: h.Policies}

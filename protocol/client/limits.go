@@ -50,6 +50,7 @@ const (
 	readBuffer = 64 << 10
 
 	batchBytes    = 4 << 20                   // of a request, after which it takes no further event
+	restoreBytes  = 1 << 20                   // at which a restore begins another request
 	writerEvents  = 500                       // in a request of a Writer, and waiting for the next
 	writerBytes   = 1 << 20                   // likewise, payloads
 	frameCommands = protocol.MaxFrameCommands // in a WebSocket message to a server

@@ -58,7 +58,7 @@ func isSaved(selectors []string, topic string) bool {
 	return !protocol.IsSystemTopic(topic) || slices.Contains(selectors, first+".**")
 }
 
-// SaveSnapshot writes the cluster's events and policies to w, and returns how many
+// SaveSnapshot writes the cluster's events, pending events and policies to w, and returns how many
 // events it wrote. The snapshot has every event that was stored before the call and
 // has not expired. Publishing may go on meanwhile. progress is told now and then how
 // many events are written, and about how many there are; nil is allowed.
@@ -79,11 +79,11 @@ func (a *Admin) snapshotHead(ctx context.Context) (*wire.SnapshotHead, error) {
 	return &wire.SnapshotHead{ClusterID: cluster.ClusterID, Taken: time.Now().UTC(), Partitions: len(cluster.Partitions), Policies: policies.Policies}, nil
 }
 
-// RestoreSnapshot stores the events, policies, revocations and consumers of a snapshot. Events keep their
+// RestoreSnapshot stores the events, pending events, policies, revocations and consumers of a snapshot. Events keep their
 // offsets, ids and times; each topic begins a new epoch. Policies that exist already
 // stay as they are. The restore fails at a topic that exists already. If it failed, call
 // it again with the same snapshot: it continues where it was. If only is not empty, it
-// restores the topics that one of the selectors matches, with their Web Push devices, and nothing else.
+// restores the topics that one of the selectors matches, with their pending events and Web Push devices, and nothing else.
 //
 // To keep all times in a cluster with another number of partitions, r must also be an
 // [io.ReaderAt] and an [io.Seeker], as a file is, or come from [wire.SortSnapshot]. The
@@ -147,7 +147,7 @@ type restore struct {
 
 func (r *restore) add(ctx context.Context, e *protocol.Event) error {
 	r.body = wire.AppendSnapshotEvent(r.body, e)
-	if r.events++; r.events < protocol.MaxBatchEvents && len(r.body) < 1<<20 {
+	if r.events++; r.events < protocol.MaxBatchEvents && len(r.body) < restoreBytes {
 		return nil
 	}
 	return r.send(ctx)

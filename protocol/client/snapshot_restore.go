@@ -18,7 +18,7 @@ const reasonRetimed = "restored with events whose times may have changed; after 
 
 // RestoreOptions select what is restored. The zero value restores the whole snapshot.
 type RestoreOptions struct {
-	Topics     []protocol.Selector // if set, only the events of these topics, and their Web Push devices unless the cluster has some
+	Topics     []protocol.Selector // if set, only the events and pending events of these topics, and their Web Push devices unless the cluster has some
 	NoWebhooks bool
 }
 
@@ -29,11 +29,17 @@ type RestoreReport struct {
 	Webhooks         int `json:"webhooks,omitempty"`          // including those that existed, which are not changed
 	DisabledWebhooks int `json:"disabled_webhooks,omitempty"` // of Webhooks; their state_reason says why
 	Consumers        int `json:"consumers,omitempty"`         // including those that existed, which are not changed
+
+	Scheduled        int `json:"scheduled,omitempty"`         // pending events
+	ScheduledSkipped int `json:"scheduled_skipped,omitempty"` // others, whose key was pending already or whose topic has ended
 }
 
 // Restore is [Admin.RestoreSnapshot] with options. It restores revocations before the events that they protect, and
-// consumers and webhooks last. Each resumes at the time of its oldest undelivered event. Those that the cluster
+// consumers and webhooks after them. Each resumes at the time of its oldest undelivered event. Those that the cluster
 // already has get the restored events as new ones. If r allows random access, [Admin.CheckRestore] runs first.
+//
+// Pending events are held in memory and scheduled last, once everything else is restored, so that no consumer or
+// webhook misses an overdue one. Those that the cluster has stay, provided that the token may list them.
 func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (RestoreReport, error) {
 	r, err := a.prepareRestore(ctx, r, o)
 	if err != nil {
@@ -47,6 +53,12 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Res
 	if err = s.restoreConsumers(ctx); !o.NoWebhooks {
 		err = errors.Join(err, s.restoreWebhooks(ctx))
 	}
+	if err == nil {
+		err = s.restoreScheduled(ctx)
+	}
+	if left := len(s.scheduled) - s.report.Scheduled - s.report.ScheduledSkipped; err != nil && left > 0 {
+		err = fmt.Errorf("%w\n%d of %d pending events remain to be restored", err, left, len(s.scheduled))
+	}
 	return s.report, err
 }
 
@@ -59,6 +71,7 @@ type restorer struct {
 	revocations []protocol.Revocation // not sent yet
 	webhooks    []*protocol.WebhookBackup
 	consumers   []*protocol.ConsumerBackup
+	scheduled   []*protocol.ScheduledEvent
 	ownsState   map[string]bool // by state topic, once known: the cluster has its own
 
 	// For a restore of some topics.
@@ -87,6 +100,8 @@ func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
 		s.consumers = slices.Insert(s.consumers, 0, p.Consumer) // once webpush exists, nodes would create it without its backlog
 	case p.Consumer != nil && all:
 		s.consumers = append(s.consumers, p.Consumer)
+	case p.Scheduled != nil && (all || s.matches(p.Scheduled.Event.Topic)):
+		s.addScheduled(p.Scheduled)
 	case p.Event != nil && all && isStateTopic(p.Event.Topic):
 		return s.addState(ctx, p.Event)
 	case p.Event != nil && all:

@@ -17,10 +17,9 @@ import (
 const (
 	webhookBackupsPath  = "/v1/cluster/webhooks"
 	consumerBackupsPath = "/v1/cluster/consumers"
-	webhookDeadPrefix   = "$webhook.dead."
 )
 
-// BackupOptions select what a snapshot contains besides events and policies.
+// BackupOptions select what a snapshot contains besides events, pending events and policies.
 type BackupOptions struct {
 	Revocations    bool
 	Consumers      bool // with their dead letters
@@ -52,11 +51,14 @@ type BackupResult struct {
 	Webhooks    int    `json:"webhooks,omitempty"`
 	Revocations int    `json:"revocations,omitempty"`
 	Consumers   int    `json:"consumers,omitempty"`
+
+	Scheduled           int  `json:"scheduled,omitempty"`            // pending events, which Events excludes
+	ScheduledIncomplete bool `json:"scheduled_incomplete,omitempty"` // with Stale: they could not all be listed
 }
 
 // Backup is [Admin.SaveSnapshot] with options. If w is a regular file and the snapshot needs nothing of format 2, it is
-// written in format 1, which every release reads. Only a snapshot with consumers has format 4, and only one
-// with a policy that rejects publishes format 8.
+// written in format 1, which every release reads. Only a snapshot with consumers has format 4, only one
+// with a policy that rejects publishes format 8, and only one with pending events format 16.
 func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (BackupResult, error) {
 	b := backup{admin: a, options: o, out: bufio.NewWriter(w), topics: newListedTopics(), cursor: "earliest"}
 	markPlain := plainMarker(w)
@@ -64,8 +66,9 @@ func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (Backu
 		ctx = context.WithValue(ctx, acceptStale{}, true)
 	}
 	// The topics are listed before the webhooks and consumers, so every listed event is either delivered or in a backlog.
+	// Pending events are listed before the topics, so one that is published meanwhile is in at least one of the lists.
 	steps := []func(context.Context) error{
-		b.saveHead, b.saveRevocations, b.saveWhileListing, b.readConsumers, b.readWebhooks,
+		b.saveHead, b.saveRevocations, b.saveScheduled, b.saveWhileListing, b.readConsumers, b.readWebhooks,
 		b.listDeadLetters, b.saveRemainingEvents, b.saveExpiredEnds,
 	}
 	for _, step := range steps {
@@ -106,8 +109,9 @@ type backup struct {
 	cursor    string   // after the saved events
 	webhooks  []protocol.WebhookBackup
 	consumers []protocol.ConsumerBackup
-	late      time.Time // of the oldest saved event that was stored after the topics were listed
-	newest    int64     // time of the newest saved event
+	scheduled protocol.ScheduledPage // the last page that was read
+	late      time.Time              // of the oldest saved event that was stored after the topics were listed
+	newest    int64                  // time of the newest saved event
 }
 
 // saveHead also checks that the webhooks can be read, so that the backup does not fail late for a missing permission.
@@ -132,6 +136,9 @@ func (b *backup) saveHead(ctx context.Context) error {
 		}
 		b.options.Consumers = len(first.Consumers) > 0 || first.Next != ""
 	}
+	if err := b.readScheduled(ctx); err != nil { // they decide the format, too
+		return err
+	}
 	b.selectors = snapshotTopics(b.options.Consumers, webPush)
 	preamble := wire.AppendSnapshotPreamble(nil, true)
 	if b.options.Consumers {
@@ -140,6 +147,9 @@ func (b *backup) saveHead(ctx context.Context) error {
 	text, err := wire.AppendSnapshotHead(nil, head)
 	if b.extended = !bytes.HasPrefix(text, wire.AppendSnapshotPreamble(nil, false)); !b.extended { // else the head needs a later format
 		copy(text, preamble)
+	}
+	if len(b.scheduled.Events) > 0 {
+		copy(text, wire.AppendSnapshotPreambleWithScheduled(nil))
 	}
 	return b.write(text, err)
 }
@@ -244,7 +254,7 @@ func (b *backup) listDeadLetters(ctx context.Context) error {
 		prefixes = append(prefixes, protocol.ConsumerDeadPrefix)
 	}
 	if len(b.webhooks) > 0 {
-		prefixes = append(prefixes, webhookDeadPrefix)
+		prefixes = append(prefixes, protocol.WebhookDeadPrefix)
 	}
 	for _, prefix := range prefixes {
 		if err := b.admin.eachTopic(ctx, prefix, b.topics.extend); err != nil {

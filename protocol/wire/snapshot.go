@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/input"
 )
 
 // A snapshot file has a cluster's events and policies:
@@ -23,12 +24,13 @@ import (
 //	version 2 adds extended events, 4: revocation, JSON (before the events) and 5: webhook, JSON (after them)
 //	version 4 adds 6: consumer, JSON (after the events)
 //	version 8 adds when_full to the head's policies
+//	version 16 adds 7: pending event (before the events): key, due in Unix nanoseconds, seq, and the event as AppendEvent
 //
 // The first frame is the head and the last one the end, so that a truncated file is
 // noticed. The events of a topic are in their order.
 const (
 	snapshotMagic   = "pushdsnp"
-	snapshotVersion = 8 // the newest; a power of two, so that no flipped bit turns one version into another
+	snapshotVersion = 16 // the newest; a power of two, so that no flipped bit turns one version into another
 
 	snapshotHead       byte = 1
 	snapshotEvent      byte = 2
@@ -36,6 +38,7 @@ const (
 	snapshotRevocation byte = 4
 	snapshotWebhook    byte = 5
 	snapshotConsumer   byte = 6
+	snapshotScheduled  byte = 7
 
 	snapshotPreamble = len(snapshotMagic) + 4
 	snapshotFrame    = 8
@@ -68,6 +71,7 @@ type SnapshotPart struct {
 	Revocation *protocol.Revocation
 	Webhook    *protocol.WebhookBackup
 	Consumer   *protocol.ConsumerBackup
+	Scheduled  *protocol.ScheduledEvent
 }
 
 // AppendSnapshotPreamble appends the bytes before the first frame. A file is extended (format 2) if it may have
@@ -85,11 +89,17 @@ func AppendSnapshotPreambleWithConsumers(dst []byte) []byte {
 	return binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), 4)
 }
 
+// AppendSnapshotPreambleWithScheduled is [AppendSnapshotPreamble] for a file that may have pending events, and
+// anything of the earlier formats (format 16).
+func AppendSnapshotPreambleWithScheduled(dst []byte) []byte {
+	return binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), 16)
+}
+
 // AppendSnapshotHead appends the beginning of a snapshot file: the preamble of format 1, and the head. If a policy has
-// WhenFull, which older readers would ignore, the preamble is that of format 8, and the file may have any frame.
+// WhenFull, which older readers would ignore, the preamble is that of format 8, which includes format 4.
 func AppendSnapshotHead(dst []byte, h *SnapshotHead) ([]byte, error) {
 	if slices.ContainsFunc(h.Policies, func(p protocol.Policy) bool { return p.WhenFull != "" }) {
-		return appendJSONFrame(binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), snapshotVersion), snapshotHead, h)
+		return appendJSONFrame(binary.LittleEndian.AppendUint32(append(dst, snapshotMagic...), 8), snapshotHead, h)
 	}
 	return appendJSONFrame(AppendSnapshotPreamble(dst, false), snapshotHead, h)
 }
@@ -120,6 +130,13 @@ func appendJSONFrame(dst []byte, kind byte, v any) ([]byte, error) {
 // AppendSnapshotEvent appends an event.
 func AppendSnapshotEvent(dst []byte, e *protocol.Event) []byte {
 	return closeFrame(AppendEvent(openFrame(dst, snapshotEvent), e), len(dst))
+}
+
+// AppendSnapshotScheduled appends a pending event. It does not count among the events of [AppendSnapshotEnd].
+func AppendSnapshotScheduled(dst []byte, e *protocol.ScheduledEvent) []byte {
+	frame := AppendBytes(openFrame(dst, snapshotScheduled), e.Key)
+	frame = AppendUvarints(frame, uint64(input.UnixNano(e.Due)), e.Seq)
+	return closeFrame(AppendEvent(frame, &e.Event), len(dst))
 }
 
 // AppendSnapshotEnd appends the end of a snapshot that has so many events.
@@ -189,11 +206,13 @@ func (p *SnapshotPart) decode(kind byte, body []byte) error {
 	case snapshotEvent:
 		r := NewBinaryReader(body)
 		e := r.ReadEvent()
-		if p.Event = &e; len(r.Rest()) > 0 {
-			err = ErrBinary
-		} else {
-			err = r.Err()
+		p.Event, err = &e, checkFrameEnd(r)
+	case snapshotScheduled:
+		r := NewBinaryReader(body)
+		e := protocol.ScheduledEvent{
+			Key: r.Text(protocol.MaxLabelBytes), Due: time.Unix(0, int64(r.Uvarint())).UTC(), Seq: r.Uvarint(), Event: r.ReadEvent(),
 		}
+		p.Scheduled, err = &e, checkFrameEnd(r)
 	default:
 		return fmt.Errorf("%w: a frame of kind %d", ErrSnapshot, kind)
 	}
@@ -201,6 +220,14 @@ func (p *SnapshotPart) decode(kind byte, body []byte) error {
 		return fmt.Errorf("%w: a frame of kind %d: %v", ErrSnapshot, kind, err)
 	}
 	return nil
+}
+
+// checkFrameEnd returns an error unless r has read exactly the body of a frame.
+func checkFrameEnd(r *BinaryReader) error {
+	if len(r.Rest()) > 0 {
+		return ErrBinary
+	}
+	return r.Err()
 }
 
 // ReadSnapshot reads and checks a snapshot, and calls part with each frame. An event's

@@ -52,12 +52,41 @@ func TestASnapshotWithAnyBitWrongIsKnownForIt(t *testing.T) {
 	}
 }
 
+func samplePendingFrame() (*protocol.ScheduledEvent, []byte) {
+	e := &protocol.ScheduledEvent{Key: "k", Due: time.Unix(0, 300).UTC(), Seq: 9, Event: protocol.Event{Topic: "a", ID: "x", Sender: "s", Data: []byte{0xff}}}
+	return e, AppendSnapshotScheduled(nil, e)
+}
+
+func TestAPendingEventKeepsItsSnapshotEncoding(t *testing.T) {
+	want, frame := samplePendingFrame()
+	const golden = "\x07\x01k\xac\x02\x09\x01a\x00\x00\x01x\x00\x00\x00\x40\x00\x01s\x01\xff"
+	if got := string(frame[snapshotFrame:]); got != golden {
+		t.Errorf("got %q, want %q", got, golden)
+	}
+	list, err := parts(append(AppendSnapshotPreambleWithScheduled(nil), frame...))
+	if err != nil || !reflect.DeepEqual(list, []SnapshotPart{{Scheduled: want}}) {
+		t.Errorf("got %+v, %v, want only %+v", list, err, want)
+	}
+	for _, body := range []string{golden[1 : len(golden)-1], golden[1:] + "x"} {
+		if _, _, err := NextSnapshotPart(closeFrame(append(openFrame(nil, snapshotScheduled), body...), 0)); !errors.Is(err, ErrSnapshot) {
+			t.Errorf("%q: got %v, want %v", body, err, ErrSnapshot)
+		}
+	}
+}
+
 func FuzzNextSnapshotPart(f *testing.F) {
 	f.Add(sampleSnapshot(f)[snapshotPreamble:])
+	_, pending := samplePendingFrame()
+	f.Add(pending)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, n, err := NextSnapshotPart(b)
 		if n > len(b) || err != nil && n != 0 && !errors.Is(err, ErrSnapshot) {
 			t.Errorf("%d of %d bytes, %v", n, len(b), err)
+		}
+		if err == nil && p.Scheduled != nil {
+			if again, _, err := NextSnapshotPart(AppendSnapshotScheduled(nil, p.Scheduled)); err != nil || !reflect.DeepEqual(again, p) {
+				t.Errorf("got %+v, %v after a round trip, want %+v", again.Scheduled, err, p.Scheduled)
+			}
 		}
 		if err == nil && n > 0 && p.Event != nil {
 			if again, _, err := NextSnapshotPart(AppendSnapshotEvent(nil, p.Event)); err != nil || !reflect.DeepEqual(again.Event, p.Event) {

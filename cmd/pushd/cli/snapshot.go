@@ -18,7 +18,7 @@ import (
 func snapshotCommand() *cli.Command {
 	return &cli.Command{
 		Name: "snapshot", Usage: "save all events and policies to a file, and restore them",
-		Description: `A snapshot contains the policies, revocations, consumers and every retained event acknowledged
+		Description: `A snapshot contains the policies, revocations, consumers and every retained or pending event acknowledged
 before it started. Webhooks are optional. It excludes keys and presence.
 FILE - is standard output or input. save compresses a FILE named *.gz; restore and inspect read gzip.`,
 		Subcommands: []*cli.Command{
@@ -35,7 +35,7 @@ FILE - is standard output or input. save compresses a FILE named *.gz; restore a
 				Description: `Consumers and webhooks that the cluster already has get the restored events as new ones.
 The command names them before it writes anything, and asks on a terminal.`,
 				Flags: append(clientFlags(),
-					&cli.StringSliceFlag{Name: "topic", Usage: "restore only `TOPIC`, or the topics of a pattern, with their Web Push devices; repeatable"},
+					&cli.StringSliceFlag{Name: "topic", Usage: "restore only `TOPIC`, or the topics of a pattern, with their pending events and Web Push devices; repeatable"},
 					&cli.BoolFlag{Name: "no-webhooks", Usage: "skip the snapshot's webhooks, so that a copy of a cluster calls no endpoints"},
 					forceFlag(),
 				),
@@ -87,7 +87,10 @@ func saveSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 	if c.Bool("stale") {
 		warnf(c, "saved with --stale, so the snapshot %s", staleRisk)
 	}
-	noteSnapshotExtras(c, "saved", result.Webhooks, result.Revocations, result.Consumers)
+	if result.ScheduledIncomplete {
+		warnf(c, "pending events may be missing from the snapshot, since listing them needs a quorum")
+	}
+	noteSnapshotExtras(c, "saved", result.Webhooks, result.Revocations, result.Consumers, result.Scheduled)
 	return list(p, saved, []any{saved}, []string{"FILE", "EVENTS", "BYTES"}, func(any) []string {
 		return []string{path, fmt.Sprint(result.Events), fmt.Sprint(size)}
 	})
@@ -116,7 +119,10 @@ func mayReadConsumers(c *cli.Context, cl *client.Client) bool {
 	return !denied
 }
 
-func noteSnapshotExtras(c *cli.Context, verb string, webhooks, revocations, consumers int) {
+func noteSnapshotExtras(c *cli.Context, verb string, webhooks, revocations, consumers, scheduled int) {
+	if scheduled > 0 {
+		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %s %s\n", verb, counted(uint64(scheduled), "pending event"))
+	}
 	if consumers > 0 {
 		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %s %s\n", verb, counted(uint64(consumers), "consumer"))
 	}
@@ -149,7 +155,7 @@ func restoreSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 	if err := source.read(c, survey.add); err != nil {
 		return err // a damaged one is not begun with
 	}
-	if len(only) > 0 && len(survey.ages) == 0 {
+	if len(only) > 0 && len(survey.ages) == 0 && survey.scheduled == 0 {
 		return protocol.NoSuchTopic.Errorf("%s has no events of %s; to list its topics: pushctl snapshot inspect %s", path, strings.Join(c.StringSlice("topic"), ", "), path)
 	}
 	info, err := f.Stat()
@@ -174,7 +180,10 @@ func restoreSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 }
 
 func printRestore(c *cli.Context, p *printer, result client.RestoreReport, err error) error {
-	noteSnapshotExtras(c, "restored", result.Webhooks, result.Revocations, result.Consumers)
+	noteSnapshotExtras(c, "restored", result.Webhooks, result.Revocations, result.Consumers, result.Scheduled)
+	if result.ScheduledSkipped > 0 {
+		warnf(c, "skipped %s whose key is pending already or whose topic has ended", counted(uint64(result.ScheduledSkipped), "pending event"))
+	}
 	if result.DisabledWebhooks > 0 {
 		warnf(c, "%d webhooks are disabled; 'pushctl webhooks info ID' shows why", result.DisabledWebhooks)
 	}
@@ -199,7 +208,39 @@ type topicOfSnapshot struct {
 	First  uint64    `json:"first_offset"`
 	Last   uint64    `json:"last_offset"`
 	Bytes  int       `json:"bytes"`
-	Newest time.Time `json:"newest"`
+	Newest time.Time `json:"newest,omitzero"` // zero if the topic has only pending events
+
+	Scheduled int `json:"scheduled,omitempty"` // pending events, which the other fields exclude
+}
+
+// snapshotTopics summarizes a snapshot's topics, by name.
+type snapshotTopics map[string]*topicOfSnapshot
+
+func (s snapshotTopics) add(part wire.SnapshotPart) {
+	if part.Scheduled != nil {
+		s.named(part.Scheduled.Event.Topic).Scheduled++
+	}
+	if e := part.Event; e != nil {
+		t := s.named(e.Topic)
+		t.Events++
+		t.First = cmp.Or(t.First, e.Offset)
+		t.Last, t.Bytes, t.Newest = e.Offset, t.Bytes+len(e.Data), time.Unix(0, e.Time).UTC()
+	}
+}
+
+func (s snapshotTopics) named(topic string) *topicOfSnapshot {
+	if s[topic] == nil {
+		s[topic] = &topicOfSnapshot{Topic: topic}
+	}
+	return s[topic]
+}
+
+func (t topicOfSnapshot) cells() []string {
+	newest := "-"
+	if t.Events > 0 {
+		newest = t.Newest.Format(time.RFC3339)
+	}
+	return []string{t.Topic, fmt.Sprint(t.Events), fmt.Sprint(t.First), fmt.Sprint(t.Last), fmt.Sprint(t.Bytes), newest, fmt.Sprint(t.Scheduled)}
 }
 
 // snapshotExtras counts what a snapshot has besides events and policies.
@@ -208,6 +249,7 @@ type snapshotExtras struct {
 	Secrets     bool `json:"webhook_secrets,omitempty"`
 	Revocations int  `json:"revocations,omitempty"`
 	Consumers   int  `json:"consumers,omitempty"`
+	Scheduled   int  `json:"scheduled,omitempty"`
 }
 
 func (x *snapshotExtras) add(part wire.SnapshotPart) {
@@ -217,6 +259,8 @@ func (x *snapshotExtras) add(part wire.SnapshotPart) {
 		x.Revocations++
 	} else if part.Consumer != nil {
 		x.Consumers++
+	} else if part.Scheduled != nil {
+		x.Scheduled++
 	}
 }
 
@@ -232,21 +276,13 @@ func inspectSnapshot(c *cli.Context, p *printer) error {
 	defer source.close()
 	var extras snapshotExtras
 	var head wire.SnapshotHead
-	topics := map[string]*topicOfSnapshot{}
+	topics := snapshotTopics{}
 	err = source.read(c, func(part wire.SnapshotPart) error {
 		extras.add(part)
 		if part.Head != nil {
 			head = *part.Head
 		}
-		if e := part.Event; e != nil {
-			t := topics[e.Topic]
-			if t == nil {
-				t = &topicOfSnapshot{Topic: e.Topic, First: e.Offset}
-				topics[e.Topic] = t
-			}
-			t.Events++
-			t.Last, t.Bytes, t.Newest = e.Offset, t.Bytes+len(e.Data), time.Unix(0, e.Time).UTC()
-		}
+		topics.add(part)
 		return nil
 	})
 	if err != nil {
@@ -259,7 +295,7 @@ func inspectSnapshot(c *cli.Context, p *printer) error {
 	slices.SortFunc(rows, func(a, b topicOfSnapshot) int { return cmp.Compare(a.Topic, b.Topic) })
 	_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: snapshot verified; taken %s from cluster %s with %d partitions and %d policies\n",
 		head.Taken.Format(time.RFC3339), head.ClusterID, head.Partitions, len(head.Policies))
-	noteSnapshotExtras(c, "it contains", extras.Webhooks, extras.Revocations, extras.Consumers)
+	noteSnapshotExtras(c, "it contains", extras.Webhooks, extras.Revocations, extras.Consumers, extras.Scheduled)
 	if extras.Secrets {
 		_, _ = fmt.Fprintln(c.App.ErrWriter, "pushctl: it contains unencrypted webhook secrets")
 	}
@@ -268,7 +304,9 @@ func inspectSnapshot(c *cli.Context, p *printer) error {
 		snapshotExtras
 		Topics []topicOfSnapshot `json:"topics"`
 	}{head, extras, rows}
-	return list(p, whole, rows, []string{"TOPIC", "EVENTS", "FIRST", "LAST", "BYTES", "NEWEST"}, func(t topicOfSnapshot) []string {
-		return []string{t.Topic, fmt.Sprint(t.Events), fmt.Sprint(t.First), fmt.Sprint(t.Last), fmt.Sprint(t.Bytes), t.Newest.Format(time.RFC3339)}
-	})
+	columns := []string{"TOPIC", "EVENTS", "FIRST", "LAST", "BYTES", "NEWEST"}
+	if extras.Scheduled > 0 {
+		columns = append(columns, "PENDING")
+	}
+	return list(p, whole, rows, columns, func(t topicOfSnapshot) []string { return t.cells()[:len(columns)] })
 }

@@ -24,6 +24,9 @@ type restoreSurvey struct {
 
 	ages    map[string]time.Duration // max_age, for each topic that is restored
 	expired uint64                   // events beyond it
+
+	scheduled uint64 // pending events that are restored
+	overdue   uint64 // those that are due already
 }
 
 func newRestoreSurvey(c *cli.Context, cl *client.Client, only []protocol.Selector) *restoreSurvey {
@@ -40,8 +43,14 @@ func (s *restoreSurvey) add(part wire.SnapshotPart) error {
 	if part.Head != nil && s.policies != nil {
 		s.addPolicies(part.Head.Policies)
 	}
+	if pending := part.Scheduled; pending != nil && s.selects(pending.Event.Topic) {
+		s.scheduled++
+		if pending.Due.Before(time.Now()) {
+			s.overdue++
+		}
+	}
 	e := part.Event
-	if e == nil || len(s.only) > 0 && !matchesAny(s.only, e.Topic) {
+	if e == nil || !s.selects(e.Topic) {
 		return nil
 	}
 	if _, known := s.ages[e.Topic]; !known {
@@ -51,6 +60,10 @@ func (s *restoreSurvey) add(part wire.SnapshotPart) error {
 		s.expired++
 	}
 	return nil
+}
+
+func (s *restoreSurvey) selects(topic string) bool {
+	return len(s.only) == 0 || matchesAny(s.only, topic)
 }
 
 func (s *restoreSurvey) addPolicies(saved []protocol.Policy) {
@@ -75,6 +88,9 @@ func (s *restoreSurvey) announce(c *cli.Context) error {
 		warnf(c, "the snapshot has %s older than max_age; unless a consumer or webhook has yet to finish them, they expire within an hour, or at their topic's next publish; to keep them, raise it with 'pushctl policies set PATTERN --max-age TIME'", counted(s.expired, "event"))
 	}
 	var risks []string
+	if s.overdue > 0 {
+		risks = append(risks, fmt.Sprintf("this publishes %s at once, including any that were published or canceled since the snapshot was taken", counted(s.overdue, "overdue pending event")))
+	}
 	if receivers := s.receivers(); len(receivers) > 0 {
 		risks = append(risks, fmt.Sprintf("the restored events are delivered as new ones, even if they were finished before, to %s; to avoid that, restore before you add consumers and webhooks", receivers))
 	}

@@ -1,0 +1,132 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+const scheduledRestorePath = "/v1/cluster/scheduled"
+
+// readScheduled reads the next page that has pending events, if there is one. That takes no permission beyond those
+// for listing and reading all topics.
+func (b *backup) readScheduled(ctx context.Context) (err error) {
+	for {
+		after := b.scheduled.Next
+		b.scheduled, err = b.admin.client.Scheduled(ctx, protocol.ScheduledQuery{After: after, Limit: protocol.MaxPageEvents})
+		switch {
+		case after == "" && protocol.CodeOf(err) == protocol.UpgradePending:
+			return nil // the cluster cannot have any
+		case err != nil && b.options.Stale && !final(err):
+			b.ScheduledIncomplete = true
+			return nil
+		case err != nil:
+			return fmt.Errorf("pending events: %w", err)
+		case len(b.scheduled.Events) > 0 || b.scheduled.Next == "":
+			return nil
+		}
+	}
+}
+
+// saveScheduled writes the page that saveHead has read, and all later ones.
+func (b *backup) saveScheduled(ctx context.Context) error {
+	for {
+		for i := range b.scheduled.Events {
+			if err := b.write(wire.AppendSnapshotScheduled(b.out.AvailableBuffer(), &b.scheduled.Events[i]), nil); err != nil {
+				return err
+			}
+			b.Scheduled, b.extended = b.Scheduled+1, true
+		}
+		if b.scheduled.Next == "" {
+			return nil
+		}
+		if err := b.readScheduled(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// addScheduled keeps a pending event until everything else is restored.
+func (s *restorer) addScheduled(e *protocol.ScheduledEvent) {
+	e.Event.Data = bytes.Clone(e.Event.Data)
+	s.scheduled = append(s.scheduled, e)
+}
+
+// restoreScheduled schedules the pending events in the order of their publication, since overdue ones are published
+// while later ones are still being sent.
+func (s *restorer) restoreScheduled(ctx context.Context) error {
+	if len(s.scheduled) == 0 {
+		return nil
+	}
+	taken, err := s.pendingKeys(ctx)
+	if err != nil {
+		return err
+	}
+	rest := slices.DeleteFunc(slices.Clone(s.scheduled), func(e *protocol.ScheduledEvent) bool {
+		return taken[pendingKey{e.Event.Topic, e.Key}]
+	})
+	s.report.ScheduledSkipped = len(s.scheduled) - len(rest)
+	slices.SortStableFunc(rest, func(a, b *protocol.ScheduledEvent) int {
+		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.Seq, b.Seq))
+	})
+	for len(rest) > 0 {
+		r, n := scheduledRestoreRequest(rest)
+		result, err := retryJSON[struct{ Stored int }](ctx, s.admin.client, r)
+		if err != nil {
+			return s.admin.client.schedulingError(err)
+		}
+		s.report.Scheduled += result.Stored
+		s.report.ScheduledSkipped += n - result.Stored
+		rest = rest[n:]
+	}
+	return nil
+}
+
+// pendingKey identifies a pending event.
+type pendingKey struct{ topic, key string }
+
+// pendingKeys returns the keys that the cluster uses in the restored topics. Their events are newer than the
+// snapshot's, or come from an interrupted restore. Like [Admin.CheckRestore], it omits what the token may not list.
+func (s *restorer) pendingKeys(ctx context.Context) (map[pendingKey]bool, error) {
+	var patterns []string
+	for _, selector := range s.options.Topics {
+		patterns = append(patterns, selector.String())
+	}
+	if len(patterns) == 0 {
+		patterns = []string{"**"}
+	}
+	keys := map[pendingKey]bool{}
+	for _, pattern := range patterns {
+		for after, more := "", true; more; more = after != "" {
+			page, err := s.admin.client.Scheduled(ctx, protocol.ScheduledQuery{Pattern: pattern, After: after, Limit: protocol.MaxPageEvents})
+			if err != nil && protocol.CodeOf(err) != protocol.Forbidden {
+				return nil, err
+			}
+			for _, e := range page.Events {
+				keys[pendingKey{e.Event.Topic, e.Key}] = true
+			}
+			after = page.Next
+		}
+	}
+	return keys, nil
+}
+
+// scheduledRestoreRequest returns a request with the first n events, at least one.
+func scheduledRestoreRequest(events []*protocol.ScheduledEvent) (r request, n int) {
+	body := wire.AppendScheduledEvent([]byte(`{"scheduled":[`), events[0])
+	for n = 1; n < min(len(events), protocol.MaxBatchEvents); n++ {
+		longer := wire.AppendScheduledEvent(append(body, ','), events[n])
+		if len(longer) > restoreBytes {
+			break
+		}
+		body = longer
+	}
+	header := http.Header{"Content-Type": {"application/json"}}
+	return request{method: http.MethodPost, path: scheduledRestorePath, header: header, body: append(body, "]}"...)}, n
+}
