@@ -58,7 +58,7 @@ func addSpellings(c *cli.Command) {
 // usually an unset shell variable, and ignoring it would select everything. --after and --prefix
 // may be empty, because a loop over pages starts that way.
 func refuseEmptySelectors(c *cli.Context) error {
-	names := []string{"type", "header", "before", "topic", "id", "event-id"}
+	names := []string{"type", "header", "before", "topic", "id", "event-id", "schedule-key"}
 	if c.Command.HasName("ls") || find(c.Command.Subcommands, "ls") != nil {
 		names = append(names, "owner", "sub", "node") // elsewhere, an empty one means nobody
 	}

@@ -49,7 +49,7 @@ func TestAnEmptySelectorIsRefusedByEveryCommand(t *testing.T) {
 	tried := 0
 	eachCommand(newApp(nil, nil, nil).Commands, nil, func(words []string, c *cli.Command) {
 		for _, flag := range flagNames([]*cli.Command{c}) {
-			if !slices.Contains([]string{"--type", "--header", "-H", "--before", "--topic", "--id", "--event-id"}, flag) &&
+			if !slices.Contains([]string{"--type", "--header", "-H", "--before", "--topic", "--id", "--event-id", "--schedule-key"}, flag) &&
 				!(c.HasName("ls") && slices.Contains([]string{"--owner", "--sub", "--node"}, flag)) {
 				continue
 			}

@@ -13,7 +13,7 @@ import (
 func endCommand() *cli.Command {
 	return &cli.Command{
 		Name: "end", Usage: "end a topic: subscribers finish and later publishes fail", ArgsUsage: "TOPIC [DATA|-]",
-		Description: "Stores a final event of type pushd.end, with an optional payload. The topic's events stay readable.",
+		Description: "Stores a final event of type pushd.end, with an optional payload. The topic's events stay readable, and its pending events are canceled.",
 		Flags:       append(clientFlags(), &cli.StringFlag{Name: "content-type", Value: "text/plain", Usage: "media `TYPE` of the data"}, jsonFlag()),
 		Action:      withClient(2, runEnd),
 	}

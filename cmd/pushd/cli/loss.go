@@ -25,6 +25,7 @@ type loss struct {
 	Topics    int    `json:"topics"`
 	Estimated bool   `json:"estimated,omitempty"` // a size limit applies, and only the average size of events is known
 	AtMost    bool   `json:"at_most,omitempty"`   // those that a consumer has not finished are kept
+	Scheduled uint64 `json:"scheduled,omitempty"` // pending events, which Events excludes
 
 	first string // the first of the topics
 	err   error  // why the count is incomplete
@@ -41,6 +42,9 @@ func (l loss) String() string {
 	text := counted(l.Events, "event")
 	if l.Estimated {
 		text = "about " + text
+	}
+	if l.Scheduled > 0 {
+		text += " and " + counted(l.Scheduled, "pending event")
 	}
 	switch {
 	case l.Topics == 1:

@@ -99,7 +99,7 @@ func newApp(in io.Reader, out, talk io.Writer) *cli.App {
 		Action:         func(c *cli.Context) error { return topLevel(c) },
 		Commands: slices.Concat(
 			group("Get started", devCommand(), docsCommand(), completionCommand(), versionCommand(), manualCommand()),
-			group("Publish and subscribe", publishCommand(), subscribeCommand(), historyCommand(), endCommand(),
+			group("Publish and subscribe", publishCommand(), subscribeCommand(), historyCommand(), endCommand(), scheduledCommand(),
 				topicsCommand(), presenceCommand(), policiesCommand(), webhooksCommand(), sourcesCommand(), consumersCommand(), consumeCommand(), devicesCommand(), relayCommand()),
 			group("Run a cluster", agentCommand(), configCommand(), generateCommand(), clusterCommand(), membersCommand("nodes"), partitionsCommand(), snapshotCommand()),
 			group("Secure a cluster", tokenCommand(), keygenCommand(), keyringCommand(), tlsCommand()),
@@ -194,13 +194,13 @@ func exitCode(err error) int {
 		return exitDisk
 	}
 	switch protocol.CodeOf(err) {
-	case protocol.NoSuchTopic, protocol.NoSuchRoute, protocol.NoSuchPolicy, protocol.NoSuchNode, protocol.NoSuchWebhook, protocol.NoSuchConsumer, protocol.NoSuchConnection:
+	case protocol.NoSuchTopic, protocol.NoSuchRoute, protocol.NoSuchPolicy, protocol.NoSuchNode, protocol.NoSuchWebhook, protocol.NoSuchConsumer, protocol.NoSuchConnection, protocol.NoSuchSchedule:
 		return exitNotFound
 	case protocol.Unauthorized, protocol.BadToken, protocol.TokenExpired, protocol.Forbidden, protocol.OriginNotAllowed, protocol.PresenceOff:
 		return exitDenied
 	case protocol.BadRequest, protocol.BadTopic, protocol.BadCursor, protocol.BadEventID, protocol.BadEventType, protocol.BadHeader, protocol.BadMember, protocol.BadInfo, protocol.BadContentType, protocol.TooManyTopics:
 		return exitUsage
-	case protocol.NoLeader, protocol.OutcomeUnknown, protocol.Overloaded, protocol.DiskFull, protocol.ShuttingDown, protocol.BacklogFull:
+	case protocol.NoLeader, protocol.OutcomeUnknown, protocol.Overloaded, protocol.DiskFull, protocol.ShuttingDown, protocol.BacklogFull, protocol.ScheduleFull:
 		return exitUnhealthy
 	case protocol.StoreTimeout:
 		return exitTimedOut

@@ -12,6 +12,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -34,6 +35,9 @@ func publishCommand() *cli.Command {
 			&cli.StringSliceFlag{Name: "header", Aliases: []string{"H"}, Usage: "`NAME:VALUE` stored with the event; repeatable"},
 			&cli.StringFlag{Name: "ack", Value: "quorum", Usage: "`ACK`: quorum, or none for ephemeral events"},
 			&cli.Uint64Flag{Name: "if-match", Usage: "store only if this is the topic's last `OFFSET`; 0 requires an empty topic"},
+			&cli.DurationFlag{Name: "delay", Usage: "store the event now, and publish it after this `TIME`, such as 10m or 7d"},
+			&cli.StringFlag{Name: "publish-at", Usage: "store the event now, and publish it at this `TIME`, such as 2030-01-02T09:00Z"},
+			&cli.StringFlag{Name: "schedule-key", Usage: "`KEY` by which the pending event is replaced or canceled; the default is its ID"},
 			&cli.DurationFlag{Name: "timeout", Usage: "time out after this `TIME`"},
 		),
 		Action: withClient(anyNumber, runPublish),
@@ -61,6 +65,13 @@ func runPublish(c *cli.Context, cl *client.Client, p *printer) error {
 	result, err := cl.PublishEvent(ctx, event, o)
 	if err != nil {
 		return err
+	}
+	return printPublished(p, result)
+}
+
+func printPublished(p *printer, result protocol.Published) error {
+	if !result.Due.IsZero() {
+		return printScheduleResult(p, result)
 	}
 	return list(p, result, []protocol.Published{result}, []string{"TOPIC", "OFFSET", "ID", "TIME"}, func(r protocol.Published) []string {
 		return []string{r.Topic, fmt.Sprint(r.Offset), r.ID, r.Time.Format("15:04:05.000")}
@@ -170,6 +181,9 @@ func readEvent(c *cli.Context) (event client.Event, o client.PublishOptions, err
 	if c.Bool("lines") && (event.ID != "" || o.IfMatch != nil || o.Ack == protocol.AckNone) {
 		return refuse("--lines cannot be combined with --id, --if-match or --ack none")
 	}
+	if err := readSchedule(c, &event); err != nil {
+		return refuse("%v", err)
+	}
 	return event, o, nil
 }
 
@@ -192,7 +206,7 @@ func publishLines(ctx context.Context, c *cli.Context, cl *client.Client, event 
 		lines.stored()
 		last = r
 		if p.format == "ndjson" && printErr == nil {
-			printErr = p.json(r)
+			printErr = printPublished(p, r)
 		}
 	})
 	defer w.Close()
@@ -205,13 +219,23 @@ func publishLines(ctx context.Context, c *cli.Context, cl *client.Client, event 
 		}
 		return fmt.Errorf("after %d events that are stored: %w", count, err)
 	}
+	return summarizeLines(c, p, event.Topic, count, last)
+}
+
+func summarizeLines(c *cli.Context, p *printer, topic string, count int, last protocol.Published) error {
+	summary := map[string]any{"topic": topic, "events": count, "last_offset": last.Offset}
+	text := fmt.Sprintf("%d events published to %s, the last at offset %d", count, topic, last.Offset)
+	if !last.Due.IsZero() {
+		summary = map[string]any{"topic": topic, "events": count, "last_due": last.Due}
+		text = fmt.Sprintf("%s scheduled in %s, the last due at %s", counted(uint64(count), "event"), topic, last.Due.Format(time.RFC3339))
+	}
 	switch p.format {
 	case "ndjson":
 		return nil
 	case "json":
-		return p.json(map[string]any{"topic": event.Topic, "events": count, "last_offset": last.Offset})
+		return p.json(summary)
 	}
-	_, _ = fmt.Fprintf(c.App.ErrWriter, "%d events published to %s, the last at offset %d\n", count, event.Topic, last.Offset)
+	_, _ = fmt.Fprintln(c.App.ErrWriter, text)
 	return nil
 }
 

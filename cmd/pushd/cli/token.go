@@ -24,6 +24,7 @@ func tokenCommand() *cli.Command {
 An API key expires only with --ttl. The file stores its hash; delete its line to revoke it:
    pushctl token --api-key --auth-keys-file keys.jsonl --sub billing --cap 'orders.**=pub'
 Permissions: sub (receive new events), hist (read history), pub (publish), pres (see presence), end (end a topic),
+sched (cancel pending events and, with pub, schedule them),
 own (manage one's own webhooks, on $webhooks), pull (work for a consumer, on $consumers.NAME), push (manage
 a topic's Web Push devices), and admin, which applies to system topics such as $cluster or $webhooks ($** matches all of them).`,
 		Flags: []cli.Flag{

@@ -11,7 +11,7 @@ import (
 
 func topicsCommand() *cli.Command {
 	c := listNoun("topics", "list topics", topicFlags, withClient(0, listTopics), &cli.Command{
-		Name: "rm", Usage: "delete a topic and all its events", ArgsUsage: "TOPIC", Flags: append(clientFlags(), dryRunFlag(), forceFlag()),
+		Name: "rm", Usage: "delete a topic and all its events, including pending ones", ArgsUsage: "TOPIC", Flags: append(clientFlags(), dryRunFlag(), forceFlag()),
 		Action: withClient(1, removeTopic),
 	})
 	c.Usage, c.ArgsUsage = "list topics, or show one", "[TOPIC]"
@@ -55,27 +55,41 @@ func removeTopic(c *cli.Context, cl *client.Client, p *printer) error {
 		return &usage{"name the topic to delete", "pushctl topics rm --help"}
 	}
 	name := c.Args().First()
-	info, err := cl.Admin().Topic(c.Context, name)
-	lost := loss{Events: info.Events, Topics: 1, first: name, err: err}
-	switch {
-	case c.Bool("dry-run") && protocol.IsSystemTopic(name):
+	if c.Bool("dry-run") && protocol.IsSystemTopic(name) {
 		return protocol.Forbidden.Errorf("topic %s is a system topic and cannot be deleted", protocol.Quote(name))
-	case c.Bool("dry-run"):
-		return lost.preview(p)
 	}
-	if lost.Events > 0 && !protocol.IsSystemTopic(name) {
-		found, _ := findHolders(c.Context, cl, name) // deleting a topic does not need the permissions to list them
-		lost.behind = found.behind(name)
-		lost.unfinished = len(lost.behind) > 0
-	}
+	lost := topicLoss(c, cl, name)
 	if err := announce(c, "Delete the topic?", lost.risk()); err != nil {
 		return err
+	}
+	if c.Bool("dry-run") {
+		return lost.preview(p)
 	}
 	if err := cl.Admin().DeleteTopic(c.Context, name); err != nil {
 		return err
 	}
 	lost.report(c)
 	return nil
+}
+
+// topicLoss counts what deleting a topic deletes. The deletion does not need the permissions for that.
+func topicLoss(c *cli.Context, cl *client.Client, name string) loss {
+	info, err := cl.Admin().Topic(c.Context, name)
+	lost := loss{Events: info.Events, Topics: 1, first: name, err: err}
+	if protocol.IsSystemTopic(name) || err != nil && protocol.CodeOf(err) != protocol.NoSuchTopic {
+		return lost
+	}
+	if lost.Scheduled, err = countScheduled(c.Context, cl, name); err != nil {
+		warnf(c, "deleting the topic also cancels any pending events, which could not be counted: %v", err)
+	} else if lost.Scheduled > 0 {
+		lost.err = nil // pending events do not create their topic
+	}
+	if lost.Events > 0 {
+		found, _ := findHolders(c.Context, cl, name)
+		lost.behind = found.behind(name)
+		lost.unfinished = len(lost.behind) > 0
+	}
+	return lost
 }
 
 // printTopics prints the named topic, or without a name a page of the list.
