@@ -34,7 +34,7 @@ func (c *Client) CancelScheduled(ctx context.Context, topic, key string) (wasPen
 }
 
 // Scheduled lists a page of pending events, sorted by topic and key. It needs the hist permission on the pattern, and
-// either sched on it or admin on $topics.
+// either sched on it or admin on $topics. It honors [AllowStale].
 func (c *Client) Scheduled(ctx context.Context, q protocol.ScheduledQuery) (protocol.ScheduledPage, error) {
 	list, err := getJSON[struct {
 		Scheduled []json.RawMessage `json:"scheduled"`

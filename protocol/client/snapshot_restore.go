@@ -31,7 +31,7 @@ type RestoreReport struct {
 	Consumers        int `json:"consumers,omitempty"`         // including those that existed, which are not changed
 
 	Scheduled        int `json:"scheduled,omitempty"`         // pending events
-	ScheduledSkipped int `json:"scheduled_skipped,omitempty"` // others, whose key was pending already or whose topic has ended
+	ScheduledSkipped int `json:"scheduled_skipped,omitempty"` // others, whose key has another event or whose topic has ended
 }
 
 // Restore is [Admin.RestoreSnapshot] with options. It restores revocations before the events that they protect, and
@@ -39,7 +39,7 @@ type RestoreReport struct {
 // already has get the restored events as new ones. If r allows random access, [Admin.CheckRestore] runs first.
 //
 // Pending events are held in memory and scheduled last, once everything else is restored, so that no consumer or
-// webhook misses an overdue one. Those that the cluster has stay, provided that the token may list them.
+// webhook misses an overdue one. They replace none that the cluster has.
 func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (RestoreReport, error) {
 	r, err := a.prepareRestore(ctx, r, o)
 	if err != nil {

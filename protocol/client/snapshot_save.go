@@ -51,9 +51,7 @@ type BackupResult struct {
 	Webhooks    int    `json:"webhooks,omitempty"`
 	Revocations int    `json:"revocations,omitempty"`
 	Consumers   int    `json:"consumers,omitempty"`
-
-	Scheduled           int  `json:"scheduled,omitempty"`            // pending events, which Events excludes
-	ScheduledIncomplete bool `json:"scheduled_incomplete,omitempty"` // with Stale: they could not all be listed
+	Scheduled   int    `json:"scheduled,omitempty"` // pending events, which Events excludes
 }
 
 // Backup is [Admin.SaveSnapshot] with options. If w is a regular file and the snapshot needs nothing of format 2, it is

@@ -23,9 +23,6 @@ func (b *backup) readScheduled(ctx context.Context) (err error) {
 		switch {
 		case after == "" && protocol.CodeOf(err) == protocol.UpgradePending:
 			return nil // the cluster cannot have any
-		case err != nil && b.options.Stale && !final(err):
-			b.ScheduledIncomplete = true
-			return nil
 		case err != nil:
 			return fmt.Errorf("pending events: %w", err)
 		case len(b.scheduled.Events) > 0 || b.scheduled.Next == "":
@@ -61,21 +58,10 @@ func (s *restorer) addScheduled(e *protocol.ScheduledEvent) {
 // restoreScheduled schedules the pending events in the order of their publication, since overdue ones are published
 // while later ones are still being sent.
 func (s *restorer) restoreScheduled(ctx context.Context) error {
-	if len(s.scheduled) == 0 {
-		return nil
-	}
-	taken, err := s.pendingKeys(ctx)
-	if err != nil {
-		return err
-	}
-	rest := slices.DeleteFunc(slices.Clone(s.scheduled), func(e *protocol.ScheduledEvent) bool {
-		return taken[pendingKey{e.Event.Topic, e.Key}]
-	})
-	s.report.ScheduledSkipped = len(s.scheduled) - len(rest)
-	slices.SortStableFunc(rest, func(a, b *protocol.ScheduledEvent) int {
+	slices.SortStableFunc(s.scheduled, func(a, b *protocol.ScheduledEvent) int {
 		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.Seq, b.Seq))
 	})
-	for len(rest) > 0 {
+	for rest := s.scheduled; len(rest) > 0; {
 		r, n := scheduledRestoreRequest(rest)
 		result, err := retryJSON[struct{ Stored int }](ctx, s.admin.client, r)
 		if err != nil {
@@ -86,35 +72,6 @@ func (s *restorer) restoreScheduled(ctx context.Context) error {
 		rest = rest[n:]
 	}
 	return nil
-}
-
-// pendingKey identifies a pending event.
-type pendingKey struct{ topic, key string }
-
-// pendingKeys returns the keys that the cluster uses in the restored topics. Their events are newer than the
-// snapshot's, or come from an interrupted restore. Like [Admin.CheckRestore], it omits what the token may not list.
-func (s *restorer) pendingKeys(ctx context.Context) (map[pendingKey]bool, error) {
-	var patterns []string
-	for _, selector := range s.options.Topics {
-		patterns = append(patterns, selector.String())
-	}
-	if len(patterns) == 0 {
-		patterns = []string{"**"}
-	}
-	keys := map[pendingKey]bool{}
-	for _, pattern := range patterns {
-		for after, more := "", true; more; more = after != "" {
-			page, err := s.admin.client.Scheduled(ctx, protocol.ScheduledQuery{Pattern: pattern, After: after, Limit: protocol.MaxPageEvents})
-			if err != nil && protocol.CodeOf(err) != protocol.Forbidden {
-				return nil, err
-			}
-			for _, e := range page.Events {
-				keys[pendingKey{e.Event.Topic, e.Key}] = true
-			}
-			after = page.Next
-		}
-	}
-	return keys, nil
 }
 
 // scheduledRestoreRequest returns a request with the first n events, at least one.

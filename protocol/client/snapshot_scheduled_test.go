@@ -40,7 +40,6 @@ func (s *backupSource) withPending(pages ...string) http.HandlerFunc {
 func TestABackupNeverOmitsPendingEventsSilently(t *testing.T) {
 	for name, test := range map[string]struct {
 		pages  []string
-		stale  bool
 		saved  int
 		format byte // 0: the backup fails
 	}{
@@ -49,19 +48,18 @@ func TestABackupNeverOmitsPendingEventsSilently(t *testing.T) {
 		"an old node":       {pages: []string{"no_such_route"}, format: 2},
 		"a mixed cluster":   {pages: []string{"upgrade_pending"}, format: 2},
 		"an old node later": {pages: []string{pendingEntry, "no_such_route"}},
-		"no permission":     {pages: []string{"forbidden"}, stale: true},
+		"no permission":     {pages: []string{"forbidden"}},
 		"no quorum":         {pages: []string{"no_leader"}},
-		"no quorum, stale":  {pages: []string{pendingEntry, "no_leader"}, stale: true, saved: 1, format: 16},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var source backupSource
 			var file bytes.Buffer
-			got, err := inBubble(t, Options{}, source.withPending(test.pages...)).Admin().Backup(t.Context(), &file, BackupOptions{Stale: test.stale})
+			got, err := inBubble(t, Options{}, source.withPending(test.pages...)).Admin().Backup(t.Context(), &file, BackupOptions{})
 			if (err != nil) != (test.format == 0) {
 				t.Fatalf("%s: got the error %v, want format %d", name, err, test.format)
 			}
 			// An event was published during each page, and all of those must be saved.
-			want := BackupResult{Events: uint64(len(test.pages)), Scheduled: test.saved, ScheduledIncomplete: test.stale}
+			want := BackupResult{Events: uint64(len(test.pages)), Scheduled: test.saved}
 			if err == nil && (got != want || file.Bytes()[8] != test.format) {
 				t.Errorf("%s: got %+v in format %d, want %+v in format %d", name, got, file.Bytes()[8], want, test.format)
 			}
@@ -81,7 +79,7 @@ func TestARestoreSchedulesOnlyAfterEverythingElse(t *testing.T) {
 	for _, test := range []struct {
 		forbidden       string
 		posts, restored int
-	}{{"", 4, 1}, {"/v1/scheduled", 4, 1}, {consumerBackupsPath, 3, 0}, {scheduledRestorePath, 4, 0}} {
+	}{{"", 4, 1}, {consumerBackupsPath, 3, 0}, {scheduledRestorePath, 4, 0}} {
 		synctest.Test(t, func(t *testing.T) {
 			var posts []string
 			c := inBubble(t, Options{}, func(w http.ResponseWriter, r *http.Request) {

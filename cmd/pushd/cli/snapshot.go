@@ -87,9 +87,6 @@ func saveSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 	if c.Bool("stale") {
 		warnf(c, "saved with --stale, so the snapshot %s", staleRisk)
 	}
-	if result.ScheduledIncomplete {
-		warnf(c, "pending events may be missing from the snapshot, since listing them needs a quorum")
-	}
 	noteSnapshotExtras(c, "saved", result.Webhooks, result.Revocations, result.Consumers, result.Scheduled)
 	return list(p, saved, []any{saved}, []string{"FILE", "EVENTS", "BYTES"}, func(any) []string {
 		return []string{path, fmt.Sprint(result.Events), fmt.Sprint(size)}
@@ -182,7 +179,7 @@ func restoreSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 func printRestore(c *cli.Context, p *printer, result client.RestoreReport, err error) error {
 	noteSnapshotExtras(c, "restored", result.Webhooks, result.Revocations, result.Consumers, result.Scheduled)
 	if result.ScheduledSkipped > 0 {
-		warnf(c, "skipped %s whose key is pending already or whose topic has ended", counted(uint64(result.ScheduledSkipped), "pending event"))
+		warnf(c, "skipped %s whose key has another event or whose topic has ended", counted(uint64(result.ScheduledSkipped), "pending event"))
 	}
 	if result.DisabledWebhooks > 0 {
 		warnf(c, "%d webhooks are disabled; 'pushctl webhooks info ID' shows why", result.DisabledWebhooks)

@@ -103,7 +103,8 @@ func TestARestoreSelectsPendingEventsAndKeepsNewerOnes(t *testing.T) {
 
 	mustPushd(t, "", "end", "ended")
 	mustPushd(t, "", "publish", "replaced", "new", "--delay", "2h", "--schedule-key", "k")
-	wantPrinted(t, "restored 1 pending event\n.*skipped 3 pending events", "snapshot", "restore", path)
-	wantPrinted(t, "skipped 4 pending events", "snapshot", "restore", path)
+	for range 2 {
+		wantPrinted(t, "restored 2 pending events\n.*skipped 2 pending events", "snapshot", "restore", path)
+	}
 	wantPrinted(t, `"both".*"old".*"only".*"old".*"replaced".*"new"`, "scheduled", "-o", "ndjson")
 }
