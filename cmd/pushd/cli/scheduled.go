@@ -27,6 +27,7 @@ func scheduledFlags() []cli.Flag {
 	return append(clientFlags(),
 		&cli.StringFlag{Name: "after", Usage: "start after `CURSOR`, the previous page's \"next\" value"},
 		&cli.IntFlag{Name: "limit", Value: 1000, Usage: "list at most `N` events"},
+		staleFlag(),
 	)
 }
 
