@@ -46,21 +46,14 @@ var Pages = sync.OnceValue(func() []Page {
 	return list
 })
 
-// sectionPages are sections that also have a page name and URL of their own. Each is the last section of its page.
-var sectionPages = map[string]struct{ page, heading string }{
-	"close-codes": {"errors", "WebSocket close codes"},
-	"recipes":     {"examples", "Recipes"},
-}
-
 // Text returns a page as Markdown, without its comments, and whether it exists.
 // The name "" is the list of pages.
 func Text(name string) (text string, ok bool) {
 	if name == "" {
 		name = index
 	}
-	if s, ok := sectionPages[name]; ok {
-		_, body, found := strings.Cut(read(s.page), "\n## "+s.heading+"\n")
-		return "# " + s.heading + "\n" + strings.ReplaceAll(body, "\n### ", "\n## "), found
+	if parts, ok := aliases[name]; ok {
+		return assemble(parts), true
 	}
 	if name != index && !listed(name) {
 		return "", false

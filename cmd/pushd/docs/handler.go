@@ -79,9 +79,8 @@ func newSite() *site {
 		}
 		s.bodies["/docs/"+p.Name] = s.render(v)
 	}
-	for name, section := range sectionPages {
-		body, _ := Text(name)
-		s.bodies["/docs/"+name] = s.render(view{Page: Page{Title: section.heading}, Body: toHTML(body)})
+	for name, parts := range aliases {
+		s.bodies["/docs/"+name] = s.render(view{Page: Page{Title: parts[0].heading}, Body: toHTML(assemble(parts))})
 	}
 	return s
 }
@@ -113,7 +112,7 @@ func (s *site) render(v view) []byte {
 }
 
 func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	status, body := http.StatusOK, s.bodies[r.URL.Path]
+	status, body := http.StatusOK, s.bodies[strings.TrimSuffix(r.URL.Path, ".md")]
 	if q := strings.TrimSpace(r.URL.Query().Get("q")); q != "" && r.URL.Path == "/docs/" {
 		body = s.render(view{Page: Page{Title: "Search"}, Query: q, Hits: Search(q), ShowsHits: true})
 	}

@@ -23,6 +23,7 @@ type Hit struct {
 // section is the text between two headings.
 type section struct {
 	Hit
+	level     int // of the heading; 0 for the beginning of the page
 	lines     []string
 	generated bool
 }
@@ -37,7 +38,7 @@ var sections = sync.OnceValue(func() []section {
 		for line := range strings.SplitSeq(read(p.Name), "\n") {
 			code = code != strings.HasPrefix(line, "```")
 			level, heading, ok := strings.Cut(line, " ")
-			if code || !ok || strings.Trim(level, "#") != "" {
+			if code || !ok || level == "" || strings.Trim(level, "#") != "" {
 				now.lines = append(now.lines, line)
 				continue
 			}
@@ -47,6 +48,7 @@ var sections = sync.OnceValue(func() []section {
 			}
 			list = append(list, now)
 			now.Heading, now.Anchor, now.lines = strings.ReplaceAll(heading, "`", ""), anchor, nil
+			now.level = len(level)
 		}
 		list = append(list, now)
 	}
