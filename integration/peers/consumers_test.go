@@ -266,7 +266,8 @@ func BenchmarkConsumersGrowth(b *testing.B) {
 		small, large := cost.median(load, sizes[0]), cost.median(load, sizes[1])
 		fmt.Fprintf(&text, "| %s | %s | %s | %.2f |\n", load, figure(small), figure(large), large/small)
 	}
-	writeSection(b, cost.name, text.String()+cost.footer(b))
+	writeSection(b, cost.name, text.String()+cost.footer())
+	cost.compareBuilds(b)
 }
 
 // publishToEach gives the consumers events in turn. An event is in flight until its worker has acknowledged it. It

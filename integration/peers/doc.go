@@ -5,7 +5,7 @@
 //	make compare ONLY=Publish  one benchmark
 //
 // With another build of pushd as one more contestant, the run also prints every row's ratio to that build, and
-// the page notes the rows that differ beyond the noise:
+// whether it is beyond the noise. The page gets none of the other build's figures:
 //
 //	PUSHD_BASELINE=/path/to/pushd make compare
 //

@@ -29,11 +29,10 @@ const stormVariable = "PUSHD_PEERS_STORM"
 const attemptTimeout = 5 * time.Second
 
 type stormPlan struct {
-	Addr      netip.AddrPort
-	Secret    []byte
-	Cursor    string
-	Clients   int
-	Impatient bool // back off as the JavaScript client of 0.5.0 does
+	Addr    netip.AddrPort
+	Secret  []byte
+	Cursor  string
+	Clients int
 }
 
 type stormProgress struct{ Back, Failed int }
@@ -84,7 +83,6 @@ type stormClient struct {
 	random   *rand.Rand
 	early    bool   // the storm has not begun
 	hello    []byte // nil once a node has responded to it
-	failures int
 	lost     time.Time
 }
 
@@ -148,12 +146,8 @@ func openWebSocket(conn net.Conn, in *bufio.Reader, token string) error {
 // backOff ends a failed attempt, and pauses as the JavaScript client does.
 func (c *stormClient) backOff() {
 	_ = c.Close()
-	c.failures++
 	c.storm.failed.Add(1)
 	window := min(max(time.Since(c.lost), 500*time.Millisecond), 10*time.Second)
-	if c.storm.Impatient {
-		window = min(250*time.Millisecond<<min(c.failures, 8), 4*time.Second)
-	}
 	time.Sleep(time.Duration(c.random.Int64N(int64(window))))
 }
 

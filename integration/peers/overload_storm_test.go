@@ -17,22 +17,21 @@ const (
 	stormClients = 15_000
 	stormMissed  = 3                // events per client
 	stormCalm    = 200              // clients that first connect one at a time
-	stormTarget  = 60 * time.Second // for all to be back
-	stormLimit   = 2 * stormTarget
+	stormInterim = 60 * time.Second // a longer storm also reports its progress at this time
+	stormLimit   = 2 * stormInterim
 	stormCores   = "cores: the node, other nodes, clients, stolen"
 )
 
 var (
-	_ = addOverload(overload{name: "storm-rsa", title: "15,000 TLS clients reconnect, RSA 2048", run: func(t *trial) { runStorm(t, newRSACertificate(t.B), false) }})
-	_ = addOverload(overload{name: "storm-ecdsa", title: "15,000 TLS clients reconnect, ECDSA P-256", run: func(t *trial) { runStorm(t, newCertificate(t.B), false) }})
-	_ = addOverload(overload{name: "impatient", title: "RSA 2048 with the backoff of 0.5.0's client", run: func(t *trial) { runStorm(t, newRSACertificate(t.B), true) }})
+	_ = addOverload(overload{name: "storm-rsa", title: "15,000 TLS clients reconnect, RSA 2048", run: func(t *trial) { runStorm(t, newRSACertificate(t.B)) }})
+	_ = addOverload(overload{name: "storm-ecdsa", title: "15,000 TLS clients reconnect, ECDSA P-256", run: func(t *trial) { runStorm(t, newCertificate(t.B)) }})
 )
 
 // runStorm has clients with TLS and tokens reach one of three nodes within a second, and resume.
-func runStorm(t *trial, c certificate, impatient bool) {
+func runStorm(t *trial, c certificate) {
 	t.secure = newSecurity(t.B, c)
 	node := t.startThree(agentOptions{})[0]
-	plan := stormPlan{Addr: netip.MustParseAddrPort(node.addr), Secret: t.secure.secret, Clients: t.scaled(stormClients), Impatient: impatient}
+	plan := stormPlan{Addr: netip.MustParseAddrPort(node.addr), Secret: t.secure.secret, Clients: t.scaled(stormClients)}
 	plan.Cursor = publishMissed(t, node.client(t.B), stormCalm+plan.Clients)
 	config, err := json.Marshal(plan)
 	must(t.B, err)
@@ -58,11 +57,11 @@ func runStorm(t *trial, c certificate, impatient bool) {
 		progress, last = ask("storm"), first
 		for traced := first; progress.Back < plan.Clients; {
 			took := last.at.Sub(first.at)
-			if collapsed := took > stormTarget/2 && progress.Back < plan.Clients/10; collapsed || took >= stormLimit {
+			if collapsed := took > stormInterim/2 && progress.Back < plan.Clients/10; collapsed || took >= stormLimit {
 				clients.end() // so that the node recovers, and reports its elections
 				break
 			}
-			if took >= stormTarget && back == nil {
+			if took >= stormInterim && back == nil {
 				back = append(back, progress.backAfter(took))
 			}
 			time.Sleep(200 * time.Millisecond)

@@ -22,13 +22,13 @@ var place = regexp.MustCompile(`(?s)<!-- compare/([a-z-]+) -->\n(.*?)<!-- /compa
 // page up to date: the picture, and sentences elsewhere.
 func (t *table) write(b *testing.B) {
 	b.Helper()
-	writeSection(b, t.name, t.markdown()+t.footer(b))
+	writeSection(b, t.name, t.markdown()+t.footer())
+	t.compareBuilds(b)
 }
 
-// footer says how the figures vary, and how they differ from the baseline's.
-func (t *table) footer(b *testing.B) string {
-	b.Helper()
-	return fmt.Sprintf("\nMedian of %d rounds; median deviation %.0f%%.%s\n", t.count(), t.spread(), t.compareBuilds(b))
+// footer says how the figures vary.
+func (t *table) footer() string {
+	return fmt.Sprintf("\nMedian of %d rounds; median deviation %.0f%%.\n", t.count(), t.spread())
 }
 
 func writeSection(b *testing.B, name, markdown string) {
@@ -107,6 +107,11 @@ var quotes = []quote{
 	{"README.md", "With TLS it takes %s KiB (centrifuge: %s KiB).", "memory", 3, []int{1, 2}},
 }
 
+// pattern matches the sentence with any figures.
+func (q quote) pattern() *regexp.Regexp {
+	return regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(q.sentence), "%s", `[0-9.,]+`))
+}
+
 // update puts the figures of now into the sentence.
 func (q quote) update(b *testing.B, tables []written) {
 	b.Helper()
@@ -121,7 +126,7 @@ func (q quote) update(b *testing.B, tables []written) {
 	if figures == nil {
 		return // not measured yet
 	}
-	old := regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(q.sentence), "%s", `[0-9.,]+`))
+	old := q.pattern()
 	text := readFile(b, root+q.file)
 	if !old.MatchString(text) {
 		b.Errorf("%s does not say: %s", q.file, q.sentence) // the benchmark's other tables are still written
@@ -130,7 +135,7 @@ func (q quote) update(b *testing.B, tables []written) {
 	writeFile(b, root+q.file, old.ReplaceAllLiteralString(text, fmt.Sprintf(q.sentence, figures...)))
 }
 
-func readFile(b *testing.B, name string) string {
+func readFile(b testing.TB, name string) string {
 	b.Helper()
 	text, err := os.ReadFile(name)
 	if err != nil {

@@ -46,31 +46,22 @@ func (t *table) comparisons() (list []comparison) {
 	return list
 }
 
-// compareBuilds prints every row's ratio to the baseline. It returns the page's summary, if there is one.
-func (t *table) compareBuilds(b *testing.B) string {
+// compareBuilds prints every row's ratio to the baseline, if there is one.
+func (t *table) compareBuilds(b *testing.B) {
 	b.Helper()
 	list := t.comparisons()
 	if list == nil {
-		return ""
+		return
 	}
 	version := versionOf(b, baselineBinary)
 	fmt.Printf("\n| %s | This build, by round | %s, by round | Ratio | Beyond the noise |\n|---|---|---|---|---|\n", t.unit, version)
-	var different []string
 	for _, c := range list {
 		verdict := "no"
 		if c.beyondNoise() {
 			verdict = map[bool]string{true: "better", false: "worse"}[c.ratio > 1]
-			different = append(different, fmt.Sprintf("%.2f× for %q", c.ratio, c.label))
 		}
 		fmt.Printf("| %s | %s | %s | %.2f | %s |\n", c.label, figures(c.current), figures(c.baseline), c.ratio, verdict)
 	}
-	if t.count() < leastRounds {
-		return ""
-	}
-	if different == nil {
-		return fmt.Sprintf(" No row differs from %s beyond the noise.", version)
-	}
-	return fmt.Sprintf(" Ratio to %s, where it is beyond the noise: %s.", version, strings.Join(different, "; "))
 }
 
 func figures(rounds []float64) string {
