@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"os"
 	"testing"
 	"time"
 )
@@ -18,7 +19,7 @@ func (w stopwatch) wantWithin(t testing.TB, limit time.Duration, what string) {
 	t.Helper()
 	took := w.elapsed()
 	t.Logf("%s after %v", what, took)
-	if longChaos() && took > limit {
+	if os.Getenv("PUSHD_CHAOS") != "" && took > limit {
 		t.Errorf("%s after %v, want within %v", what, took, limit)
 	}
 }
