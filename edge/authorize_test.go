@@ -26,6 +26,7 @@ var everything = map[string][]string{"**": {"*"}, "$**": {"*"}}
 func newRoutedSite(t *testing.T) *site {
 	return newGuarded(t, "# no keys\n", func(o *Options) {
 		o.Routes, o.Revocations = pusher.New(pusher.Options{}).Routes, struct{ api.Revocations }{}
+		withScheduler(o)
 	})
 }
 

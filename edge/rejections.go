@@ -48,7 +48,7 @@ func (s *Server) recordRequest(r *http.Request, who *auth.Principal, topic strin
 		op = protocol.OperationSubscribe
 	case protocol.CodeOf(err) == protocol.NoSuchSchedule: // an ordinary result of a cancel
 		return
-	case route != nil && route.Operation != "" && (method == http.MethodPost || method == http.MethodDelete && route.Methods[method] != nil):
+	case route != nil && route.Operates(method):
 		op = route.Operation
 	default:
 		return

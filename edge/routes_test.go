@@ -34,6 +34,7 @@ func (e endpoint) String() string { return e.method + " " + e.Path }
 // withAllRoutes adds the optional routes of a node.
 func withAllRoutes(o *Options) {
 	o.Routes, o.Sources = pusher.New(pusher.Options{}).Routes, func() []protocol.Source { return nil }
+	withScheduler(o)
 }
 
 // stubConsumers lets requests reach the handlers of consumers. Its other methods panic, which a client sees as 500.
@@ -41,7 +42,10 @@ type stubConsumers struct{ api.Consumers }
 
 func (stubConsumers) Guard(ctx context.Context, _ func([]string) error) context.Context { return ctx }
 
-func stubbed(o *Options) { o.Consumers = stubConsumers{} }
+func stubbed(o *Options) {
+	o.Consumers = stubConsumers{}
+	withScheduler(o)
+}
 
 func endpointsOf(s *site) (list []endpoint) {
 	for i, route := range s.routes {
@@ -169,7 +173,7 @@ func TestRoutesTakeTheDocumentedParameters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range endpointsOf(newSite(t)) {
+	for _, e := range endpointsOf(newSite(t, stubbed)) {
 		for _, p := range document.Paths[e.Path][strings.ToLower(e.method)].Parameters {
 			if p.Ref != "" {
 				p = document.Components.Parameters[strings.TrimPrefix(p.Ref, "#/components/parameters/")]
@@ -202,9 +206,9 @@ func TestRoutesTakeWhatReleasedClientsSend(t *testing.T) {
 func TestARefusedOptionSaysWhatToChange(t *testing.T) {
 	s := newSite(t, stubbed)
 	for _, c := range [][3]string{
-		{"POST /v1/topics/a/events?delay=10m", "1", "publish when the event is due"},
-		{"POST /v1/topics/a/end?runAt=1", "", "publish when the event is due"},
-		{"POST /v1/topics/a/events?delay=0&delay=5", "1", "publish when the event is due"},
+		{"POST /v1/topics/a/events?eta=10m", "1", "with delay (such as 10m) or publish_at"},
+		{"POST /v1/topics/a/end?runAt=1", "", "is not supported"},
+		{"POST /v1/topics/a/events?delay=0&delay=5", "1", "send only one of them"},
 		{"POST /v1/topics/a/events?dry_run", "1", "no dry run"},
 		{"POST /v1/topics/a/events?persist=false", "1", "unless ack is none"},
 		{"PUT /v1/consumers/c?after=earliest", `{"topics":["a"]}`, "send after in the JSON body"},
@@ -257,7 +261,7 @@ func TestEveryTransportRefusesOptionsThatAreUnsafeToIgnore(t *testing.T) {
 		}
 	}
 	for name, publish := range publishPaths {
-		for _, field := range []string{`"delay":"10m"`, `"private":true`, `"dedupId":0`} {
+		for _, field := range []string{`"run_at":"10m"`, `"private":true`, `"dedupId":0`} {
 			if got := publish(s, "b", `"data":1,`+field); !strings.Contains(got, refused) {
 				t.Errorf("%s with %s: got %s, want %s", name, field, got, refused)
 			}
@@ -265,7 +269,7 @@ func TestEveryTransportRefusesOptionsThatAreUnsafeToIgnore(t *testing.T) {
 	}
 	r := s.raw()
 	for range 4 { // a repeated head takes the shortcut
-		for _, option := range []string{"delay=10m", "schedule=daily"} {
+		for _, option := range []string{"delay=soon", "schedule=daily"} {
 			r.write("POST /v1/topics/b/events?" + option + " HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n1")
 			r.answer().wantProblem(protocol.BadRequest)
 			r.write(getAt("/v1/events?topic=a&after=" + cursor + "&" + option))
@@ -304,7 +308,7 @@ func TestEveryAdministrativeRouteIsAudited(t *testing.T) {
 	var log auditLog
 	s := newGuarded(t, "", log.attach, stubbed)
 	admin := bearer(token(t, ann(map[string][]string{"**": {"sub", "pub", "hist", "end"}, "$**": {"admin", "pull"}})))
-	application := regexp.MustCompile(`^GET |^POST .*/(events|end|tickets|pull|ack|nack|extend)$`)
+	application := regexp.MustCompile(`^GET |^DELETE .*/scheduled$|^POST .*/(events|end|tickets|pull|ack|nack|extend)$`)
 	for _, e := range endpointsOf(s) {
 		a := s.do(e.method, e.path, `{}`, admin...)
 		var want []string

@@ -3,6 +3,7 @@ package api
 import (
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -22,9 +23,12 @@ func RefuseDelay(what string, params url.Values) error {
 
 // RefuseDelayedRequest is [RefuseDelay] for a request's URL, and for its headers Pushd-Delay and Pushd-Publish-At.
 func RefuseDelayedRequest(what string, r *http.Request) error {
-	if r.URL.RawQuery != "" {
-		if err := RefuseDelay(what, r.URL.Query()); err != nil {
-			return err
+	for pair := range strings.SplitSeq(r.URL.RawQuery, "&") { // does not allocate, unlike parsing every query
+		if name, _, _ := strings.Cut(pair, "="); isTimeOption(wire.PublishOption(name)) {
+			params, _ := url.ParseQuery(pair) // a malformed value is no time
+			if err := RefuseDelay(what, params); err != nil {
+				return err
+			}
 		}
 	}
 	return RefuseDelay(what, url.Values{"delay": r.Header["Pushd-Delay"], "publish_at": r.Header["Pushd-Publish-At"]})

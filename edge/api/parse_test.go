@@ -48,7 +48,7 @@ func TestAnEventWithTooManyHeadersIsRefusedWithoutDecodingThem(t *testing.T) {
 	a, headers := &Publishing{EventBytes: protocol.DefaultEventBytes}, strings.Repeat(`"a":"",`, 100_000)
 	for name, parse := range map[string]func() error{
 		"envelope": func() error {
-			_, err := a.parseEnvelope([]byte(`{"topic":"a","headers":{`+headers+`"a":""}}`), 0)
+			_, err := a.parseItem(&batchRequest{}, []byte(`{"topic":"a","headers":{`+headers+`"a":""}}`))
 			return err
 		},
 		"CloudEvent": func() error { _, err := a.cloudItem([]byte(`{`+headers+`"specversion":"1.0"}`), "a", 0); return err },

@@ -30,7 +30,8 @@ type Route struct {
 	// Options has an entry for each method but HEAD. The options of a method without one are not checked.
 	Options map[string]Options
 
-	// Operation is what a POST or DELETE does, for the list of rejections; "": they are not listed.
+	// Operation is what a POST does, for the list of rejections; "": they are not listed. On a route without POST, it
+	// is what a DELETE does.
 	Operation protocol.Operation
 	// Source is set on a route that receives webhooks, whose rejections are listed for every method. It returns the
 	// name of a request's source, and its topic if the source exists.
@@ -99,10 +100,13 @@ func (t *Route) Administers(r *http.Request) bool {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:
 		return false
-	case http.MethodPost, http.MethodDelete:
-		return t.Operation == ""
 	}
-	return true
+	return !t.Operates(r.Method)
+}
+
+// Operates reports whether a method of this route is its [Route.Operation].
+func (t *Route) Operates(method string) bool {
+	return t.Operation != "" && (method == http.MethodPost || method == http.MethodDelete && t.Methods[http.MethodPost] == nil)
 }
 
 // NoRoute returns a route for the preflight of unknown paths. It allows every method.

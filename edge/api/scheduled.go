@@ -17,7 +17,7 @@ type Scheduler interface {
 	// Cancel removes the pending event of a key. Calls with the same requestID have the same result, unless it is "".
 	Cancel(ctx context.Context, topic, key, requestID string) (wasPending bool, err error)
 	List(ctx context.Context, q protocol.ScheduledQuery) (protocol.ScheduledPage, error)
-	// Restore schedules the events of a backup in their order, except those of topics that have ended.
+	// Restore schedules the events of a backup in their order, unless the topic has ended or the key is taken.
 	Restore(ctx context.Context, events []protocol.ScheduledEvent) (stored int, err error)
 }
 

@@ -1,6 +1,7 @@
 package pusher
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -47,7 +48,7 @@ func (c *client) clientEvent(m *message) (e protocol.Event, err error) {
 	if e.Topic = s.channel.topic; s.member != "" {
 		e.Headers = append(e.Headers, protocol.Header{Name: headerUser, Value: s.member})
 	}
-	return e, wire.CheckEvent(&e, c.socket.Session().Hub().Limits.EventBytes)
+	return e, cmp.Or(m.refuseDelay(), wire.CheckEvent(&e, c.socket.Session().Hub().Limits.EventBytes))
 }
 
 func (c *client) withinRate() bool {

@@ -15,6 +15,7 @@ type message struct {
 	Channel   string `json:"channel"`
 	Data      text   `json:"data"`
 	arguments arguments
+	timing
 }
 
 // arguments are the data of pusher:subscribe, pusher:unsubscribe and pusher:signin.

@@ -1,6 +1,7 @@
 package pusher
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -16,6 +17,7 @@ type trigger struct {
 	Channels *[maxTriggerChannels + 1]element[string] `json:"channels"`
 	SocketID string                                   `json:"socket_id"`
 	Info     string                                   `json:"info"`
+	timing
 }
 
 // batch has validated events, and for each the attributes to return.
@@ -44,12 +46,16 @@ func (r *request) trigger() (object, error) {
 func (r *request) triggerBatch() (object, error) {
 	var body struct {
 		Batch *[maxBatchEvents + 1]element[trigger] `json:"batch"`
+		timing
 	}
 	switch err := decode(r.body, &body, "the body", `{"batch":[{"name":"…","data":"…","channel":"…"}]}`); {
 	case err != nil:
 		return nil, err
 	case body.Batch == nil:
 		return nil, protocol.BadRequest.Errorf(`"batch" is required: a list of events`)
+	}
+	if err := body.refuseDelay(); err != nil {
+		return nil, err
 	}
 	triggers := valuesOf(body.Batch[:])
 	if len(triggers) > maxBatchEvents {
@@ -104,7 +110,7 @@ func (t *trigger) check(channels []string) error {
 // admit validates a trigger and adds one event per channel to b.
 func (r *request) admit(b *batch, t *trigger) error {
 	channels := t.channels()
-	if err := t.check(channels); err != nil {
+	if err := cmp.Or(t.check(channels), t.refuseDelay()); err != nil {
 		return err
 	}
 	wanted, err := parseAttributes(t.Info)
@@ -136,6 +142,9 @@ func (r *request) admit(b *batch, t *trigger) error {
 // up first: a failure afterwards would make the caller repeat events that were delivered.
 // A silent node only lowers the counts, since delivery matters more than they do.
 func (r *request) publish(b *batch) (infos []object, err error) {
+	if err := api.RefuseDelayedRequest(pusherEvent, r.Request); err != nil {
+		return nil, err
+	}
 	if b.hasInfo {
 		if infos, err = r.lookUp(question{partial: true}, b.lookups); err != nil {
 			return nil, err

@@ -83,9 +83,6 @@ func (o scheduleOptions) parseTime(batch *protocol.Schedule) (*protocol.Schedule
 }
 
 func parseDelay(text string) (*protocol.Schedule, error) {
-	if len(text) > protocol.MaxLabelBytes { // an event loop would add up thousands of terms
-		return nil, protocol.BadRequest.Errorf("delay has %d bytes; it must be a duration such as 10m", len(text))
-	}
 	delay, err := input.Duration(text)
 	switch {
 	case err != nil:
