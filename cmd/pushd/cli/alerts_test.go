@@ -25,6 +25,7 @@ var healthy = map[string]string{
 	"pushd_consumer_near_retention":                   "0x60", "pushd_consumer_dead_letters_total": "0x60", `pushd_consumer_oldest_age_seconds{consumer="mail"}`: "60x60",
 	`pushd_source_requests_total{source="github",result="stored"}`: "0+5x60", `pushd_source_requests_total{source="github",result="duplicate"}`: "0+1x60",
 	`pushd_webpush_attempts_total{service="googleapis.com",result="delivered"}`: "0+100x60", `pushd_webpush_attempts_total{service="googleapis.com",result="failed"}`: "0+5x60",
+	`pushd_scheduled_size_bytes{partition="0"}`: "5e7x60", `pushd_scheduled_limit_bytes{partition="0"}`: "67108864x60", `pushd_scheduled_lateness_seconds{partition="0"}`: "5x60",
 	`pushd_publish_duration_seconds_bucket{le="0.5"}`: "0+100x60", `pushd_publish_duration_seconds_bucket{le="5"}`: "0+100x60", `pushd_publish_duration_seconds_bucket{le="+Inf"}`: "0+100x60",
 	`pushd_log_sync_duration_seconds_bucket{le="0.25"}`: "0+100x60", `pushd_log_sync_duration_seconds_bucket{le="5"}`: "0+100x60", `pushd_log_sync_duration_seconds_bucket{le="+Inf"}`: "0+100x60",
 }
@@ -56,6 +57,8 @@ var faults = map[string]struct {
 	"PushdConsumerNearRetention":  {map[string]string{"pushd_consumer_near_retention": "0x50 1x10"}, nil},
 	"PushdConsumerStalled":        {map[string]string{`pushd_consumer_oldest_age_seconds{consumer="mail"}`: "0+30x60"}, nil},
 	"PushdConsumerDeadLetters":    {map[string]string{"pushd_consumer_dead_letters_total": "0x50 3x10"}, nil},
+	"PushdScheduleNearlyFull":     {map[string]string{`pushd_scheduled_size_bytes{partition="0"}`: "5.1e7x60"}, nil},
+	"PushdScheduledEventsLate":    {map[string]string{`pushd_scheduled_lateness_seconds{partition="0"}`: "0x58 30 60"}, nil},
 	"PushdWebPushFails":           {map[string]string{`pushd_webpush_attempts_total{service="googleapis.com",result="refused"}`: "0+50x60"}, nil},
 	"PushdSourceRejectsWebhooks":  {map[string]string{`pushd_source_requests_total{source="github",result="bad_signature"}`: "0x50 1x10"}, nil},
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cmd/pushd/telemetry"
 )
@@ -13,6 +14,7 @@ func (n *Node) read() *telemetry.Reading {
 		Edge: n.edge.Stats(), Presence: n.presence.Stats(), Webhook: n.webhooks.Stats(), Broker: n.broker.Stats(), Store: n.control.StoreStats(),
 		Revocations: n.catalog.Current().Revocations.Len(),
 		Consumers:   webhook.ConsumersOf(n.webhooks).Figures(),
+		Scheduled:   broker.SchedulerOf(n.broker).Stats(),
 		WebPush:     n.push.Status().Attempts,
 		Sources:     n.sources.Requests(),
 		Cluster:     n.clusterStats(), Pusher: n.pusher.Stats(), Certificates: n.certificateTimes(time.Now()),

@@ -70,6 +70,10 @@ func TestDataDirectoriesAreMarkedBeforeDataEndsRollback(t *testing.T) {
 			_, err := s.node(0).webhooks.Create(s.Context(), hook)
 			return errors.Join(err, publish(s, "a"))
 		}},
+		"scheduled event": {internode.ScheduledEvents, internode.ScheduledEvents, 6, func(s revoking) error {
+			_, err := s.node(0).broker.Publish(s.Context(), &protocol.Publish{Event: protocol.Event{Topic: "a"}, Schedule: &protocol.Schedule{Delay: new(time.Hour)}})
+			return err
+		}},
 		"when_full": {internode.LoggedTrims, internode.Holds, 4, func(s revoking) error {
 			return policies{s.node(0)}.Put(s.Context(), protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullReject})
 		}},

@@ -4,6 +4,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/edge/pusher"
 )
@@ -22,6 +23,15 @@ type instrument struct {
 
 func gauge[N int | int64 | float64](name, unit, help string, value func(r *Reading) N) instrument {
 	return instrument{name: name, unit: unit, help: help, value: func(r *Reading) float64 { return float64(value(r)) }}
+}
+
+// perPendingSet returns a gauge with a series for each replica whose partition has used scheduling.
+func perPendingSet(name, unit, help string, value func(broker.ScheduledStats) int) instrument {
+	return instrument{name: name, unit: unit, help: help, each: func(r *Reading, observe func(uint64, ...attribute.KeyValue)) {
+		for _, s := range r.Scheduled {
+			observe(uint64(value(s)), attribute.Int("partition", int(s.Partition)))
+		}
+	}}
 }
 
 func counter(name, unit, help string, value func(r *Reading) uint64) instrument {
@@ -142,6 +152,11 @@ var instruments = []instrument{
 			}
 		},
 	},
+
+	perPendingSet("pushd.scheduled.events", "{event}", "Pending events in this node's replicas, by partition.", func(s broker.ScheduledStats) int { return s.Events }),
+	perPendingSet("pushd.scheduled.size", "By", "Size of the pending events as their limit counts it, by partition.", func(s broker.ScheduledStats) int { return s.Bytes }),
+	perPendingSet("pushd.scheduled.limit", "By", "Size of the pending events at which scheduling is refused, by partition.", func(s broker.ScheduledStats) int { return s.LimitBytes }),
+	perPendingSet("pushd.scheduled.lateness", "s", "Whole seconds for which the next pending event has been due, by partition.", func(s broker.ScheduledStats) int { return int(s.Lateness.Seconds()) }),
 
 	perApp("pushd.pusher.connections", "{connection}", "Open Pusher connections, by app.", false, func(s pusher.Stats) uint64 { return s.Connections }),
 	perApp("pushd.pusher.subscriptions", "{subscription}", "Subscriptions to Pusher channels, by app.", false, func(s pusher.Stats) uint64 { return s.Subscriptions }),

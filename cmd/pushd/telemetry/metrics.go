@@ -91,6 +91,7 @@ type Reading struct {
 	Cluster  Cluster
 
 	Revocations  int
+	Scheduled    []broker.ScheduledStats
 	Pusher       map[string]pusher.Stats            // by app
 	Consumers    map[string]webhook.ConsumerFigures // by name
 	Sources      map[inbound.Outcome]uint64

@@ -145,6 +145,19 @@ groups:
         annotations:
           summary: "{{label "instance"}} is close to its open file limit"
           description: "Raise LimitNOFILE in the systemd unit, or 'ulimit -n'."
+      - alert: PushdScheduleNearlyFull
+        expr: max by (job, partition) (pushd_scheduled_size_bytes / pushd_scheduled_limit_bytes) >= 0.75
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scheduled events of partition {{label "partition"}} take three quarters of their limit"
+          description: "At the limit, scheduling fails with schedule_full. 'pushctl scheduled ls' lists them. Cancel some, use smaller payloads or add partitions."
+      - alert: PushdScheduledEventsLate
+        expr: min by (job, partition) (pushd_scheduled_lateness_seconds) >= 60
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled events of partition {{label "partition"}} are {{value}} s late"
+          description: "They are published once the partition has a leader and disk space. 'pushctl cluster status' says what is missing."
       - alert: PushdWebhookEventsGivenUp
         expr: sum by (job) (increase(pushd_webhook_dead_letters_total[15m])) > 0
         labels: {severity: warning}
