@@ -30,10 +30,13 @@ func newScaleCluster(b *testing.B, program string) *scaleLoad {
 	return l
 }
 
-// addCountingWebhook registers a healthy endpoint that counts distinct events in l.delivered.
-func (l *scaleLoad) addCountingWebhook(pattern string) (id string) {
+// addCountingWebhook registers a healthy endpoint that counts distinct events in l.delivered. The checks see each request.
+func (l *scaleLoad) addCountingWebhook(pattern string, checks ...func(http.Header)) (id string) {
 	var seen sync.Map
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		for _, check := range checks {
+			check(r.Header)
+		}
 		if _, again := seen.LoadOrStore(r.Header.Get("Pushd-Topic")+" "+r.Header.Get("Pushd-Offset"), true); !again {
 			l.delivered.Add(1)
 		}

@@ -231,7 +231,7 @@ func TestTheRootHasOnlyWhatTheDesignNames(t *testing.T) {
 	allowed := []string{".ci", ".gitignore", "LICENSE", "Makefile", "README.md", "broker", "cluster", "cmd", "edge", "go.mod", "go.sum", "integration", "protocol", "raftstore"}
 	for name := range strings.FieldsSeq(string(out)) {
 		if !slices.Contains(allowed, name) {
-			t.Errorf("%s does not belong into the root of the repository", name)
+			t.Errorf("%s does not belong in the root of the repository", name)
 		}
 	}
 }
