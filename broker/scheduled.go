@@ -5,10 +5,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
 
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/input"
@@ -59,15 +61,18 @@ type ScheduledStats struct {
 	Lateness      time.Duration // for how long the next event has been due
 }
 
-// Stats describes this node's replicas of the partitions in which scheduling was ever used. Nodes below peer protocol 12
-// cannot read those.
+// Stats describes this node's replicas.
 func (s Scheduler) Stats() (list []ScheduledStats) {
 	for _, p := range s.b.replicas() {
-		if stats := p.PendingStats(s.b.options.Now()); stats.Used {
-			list = append(list, ScheduledStats{Partition: p.ID(), Events: stats.Events, Bytes: stats.Bytes, LimitBytes: scheduled.MaxBytes, Lateness: stats.Lateness})
-		}
+		stats := p.PendingStats(s.b.options.Now())
+		list = append(list, ScheduledStats{Partition: p.ID(), Events: stats.Events, Bytes: stats.Bytes, LimitBytes: scheduled.MaxBytes, Lateness: stats.Lateness})
 	}
 	return list
+}
+
+// Used reports whether nodes below peer protocol 12 cannot read one of this node's replicas.
+func (s Scheduler) Used() bool {
+	return slices.ContainsFunc(s.b.replicas(), func(p *replica.Replica) bool { return p.PendingStats(s.b.options.Now()).Used })
 }
 
 // prepareStep turns a publish into a change of the pending events, if it or its request asks for one.

@@ -25,7 +25,7 @@ func gauge[N int | int64 | float64](name, unit, help string, value func(r *Readi
 	return instrument{name: name, unit: unit, help: help, value: func(r *Reading) float64 { return float64(value(r)) }}
 }
 
-// perPendingSet returns a gauge with a series for each replica whose partition has used scheduling.
+// perPendingSet returns a gauge with a series for each replica on this node.
 func perPendingSet(name, unit, help string, value func(broker.ScheduledStats) int) instrument {
 	return instrument{name: name, unit: unit, help: help, each: func(r *Reading, observe func(uint64, ...attribute.KeyValue)) {
 		for _, s := range r.Scheduled {

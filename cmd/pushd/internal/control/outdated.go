@@ -49,7 +49,7 @@ var floors = []struct {
 	format  int
 	used    func(*Controller) bool
 }{
-	{internode.ScheduledEvents, datadir.FormatScheduled, func(n *Controller) bool { return len(broker.SchedulerOf(n.broker).Stats()) > 0 }},
+	{internode.ScheduledEvents, datadir.FormatScheduled, func(n *Controller) bool { return broker.SchedulerOf(n.broker).Used() }},
 	{internode.LoggedTrims, datadir.FormatTrims, func(n *Controller) bool { return broker.RetentionOf(n.broker).Trims() }},
 	{internode.Holds, datadir.FormatHolds, func(n *Controller) bool {
 		return catalog.HasWhenFull(n.catalog.Current()) || broker.RetentionOf(n.broker).Holds()
