@@ -10,7 +10,7 @@ Calls block, and a client may be shared by threads. Retries and gaps are reporte
 
 from ._client import Client
 from ._errors import DeadLetter, Error, InvalidArgument, Retry
-from ._events import Event, Gap, LeasedEvent, Published
+from ._events import Event, Gap, LeasedEvent, Published, Scheduled
 from ._subscription import Subscription
 from ._tokens import create_token, escape_segment
 from ._webhooks import Delivery, verify_webhook
@@ -28,6 +28,7 @@ __all__ = [
     "LeasedEvent",
     "Published",
     "Retry",
+    "Scheduled",
     "Subscription",
     "create_token",
     "escape_segment",

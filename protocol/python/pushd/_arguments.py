@@ -2,6 +2,7 @@
 
 import inspect
 import json
+import math
 import re
 from collections.abc import Iterable, Mapping
 from concurrent.futures import Future
@@ -16,6 +17,7 @@ from ._errors import InvalidArgument, is_number
 
 MAX_TOPIC_BYTES = 255
 MAX_PAYLOAD_BYTES = 2_000_000
+MAX_DELAY_SECONDS = 366 * 86400
 METHODS = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE")
 OWN_HEADERS = ("Authorization", "Content-Length", "Transfer-Encoding")
 TOPIC = re.compile(r"\$?([\w:~@=-]+\.)*[\w:~@=-]+", re.ASCII)
@@ -85,6 +87,34 @@ def start_position(after: object) -> str:
         f'after is {after!r:.80}, want a cursor, "earliest", "latest", -10, "@10m" or a datetime with a time zone',
         "bad_cursor",
     )
+
+
+def schedule_parameters(delay: float | timedelta | None, publish_at: object, key: object) -> dict[str, str]:
+    """Returns the query parameters that schedule an event, or none for an ordinary publish."""
+    if delay is None and publish_at is None:
+        if key is not None:
+            raise InvalidArgument("schedule_key needs delay or publish_at")
+        return {}
+    if delay is not None and publish_at is not None:
+        raise InvalidArgument("pass delay or publish_at, not both")
+    parameters = {"publish_at": _publish_at(publish_at)} if delay is None else {"delay": _delay(delay)}
+    if key is not None:
+        parameters["schedule_key"] = label("schedule_key", key)
+    return parameters
+
+
+def _delay(value: float | timedelta) -> str:
+    """Always has a unit: nodes read a bare 0 as an ordinary publish."""
+    length = value.total_seconds() if isinstance(value, timedelta) else value
+    if not is_number(length) or not 0 <= length <= MAX_DELAY_SECONDS:
+        raise InvalidArgument(f"delay is {value!r:.80}, want a number of seconds or a timedelta, from 0 to 366 days")
+    return f"{math.ceil(round(length * 1000, 3))}ms"  # round removes the error of floating point
+
+
+def _publish_at(value: object) -> str:
+    if not isinstance(value, datetime) or value.utcoffset() is None:
+        raise InvalidArgument(f"publish_at is {value!r:.80}, want a datetime with a time zone")
+    return value.isoformat()
 
 
 def payload(data: object) -> tuple[bytes, str]:

@@ -7,14 +7,14 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime, timedelta
-from typing import Any
+from typing import Any, overload
 from urllib.parse import urlencode
 from uuid import UUID, uuid4
 
 from . import _arguments
 from ._cluster import CHANGE_TIMEOUT, LONGEST_REQUEST_TIMEOUT, Cluster, Tokens
-from ._errors import InvalidArgument
-from ._events import Gap, LeasedEvent, Published, read_published
+from ._errors import Error, InvalidArgument
+from ._events import Gap, LeasedEvent, Published, Scheduled, read_no_content, read_published, read_scheduled
 from ._http import Node, Request
 from ._subscription import Subscription
 from ._worker import MAX_CONCURRENCY, Worker
@@ -45,6 +45,7 @@ class Client:
         self._max_wait = _arguments.seconds("max_wait", max_wait)
         self._cluster = Cluster([Node(url, ssl_context) for url in urls], Tokens(token))
 
+    @overload
     def publish(
         self,
         topic: str,
@@ -53,14 +54,76 @@ class Client:
         type: str | None = None,
         id: str | int | UUID | None = None,
         headers: Mapping[str, str | int | UUID | None] | None = None,
-    ) -> Published:
+        delay: None = None,
+        publish_at: None = None,
+        schedule_key: None = None,
+    ) -> Published: ...
+
+    @overload
+    def publish(
+        self,
+        topic: str,
+        data: object,
+        *,
+        type: str | None = None,
+        id: str | int | UUID | None = None,
+        headers: Mapping[str, str | int | UUID | None] | None = None,
+        delay: float | timedelta,
+        publish_at: None = None,
+        schedule_key: str | int | UUID | None = None,
+    ) -> Scheduled: ...
+
+    @overload
+    def publish(
+        self,
+        topic: str,
+        data: object,
+        *,
+        type: str | None = None,
+        id: str | int | UUID | None = None,
+        headers: Mapping[str, str | int | UUID | None] | None = None,
+        delay: None = None,
+        publish_at: datetime,
+        schedule_key: str | int | UUID | None = None,
+    ) -> Scheduled: ...
+
+    @overload
+    def publish(
+        self,
+        topic: str,
+        data: object,
+        *,
+        type: str | None = None,
+        id: str | int | UUID | None = None,
+        headers: Mapping[str, str | int | UUID | None] | None = None,
+        delay: float | timedelta | None = None,
+        publish_at: datetime | None = None,
+        schedule_key: str | int | UUID | None = None,
+    ) -> Published | Scheduled: ...
+
+    def publish(
+        self,
+        topic: str,
+        data: object,
+        *,
+        type: str | None = None,
+        id: str | int | UUID | None = None,
+        headers: Mapping[str, str | int | UUID | None] | None = None,
+        delay: float | timedelta | None = None,
+        publish_at: datetime | None = None,
+        schedule_key: str | int | UUID | None = None,
+    ) -> Published | Scheduled:
         """Stores an event, and returns once a quorum has it on disk. bytes are binary, str is text, the rest is JSON.
 
         The event always has an id, so it is stored once however often it is retried. After an Error that is temporary
         it may be stored; to try again later without a duplicate, pass your own id.
+
+        With delay, in seconds, or publish_at, the event is published later, which needs the permission sched. Until
+        then schedule_key, by default the id, names it in its topic. It replaces a pending event with the same key.
         """
         path = f"/v1/topics/{_arguments.topic(topic)}/events"
         body, content_type = _arguments.payload(data)
+        schedule = _arguments.schedule_parameters(delay, publish_at, schedule_key)
         query = {"id": _arguments.label("id", uuid4() if id is None else id)}
         if type is not None:
             query["type"] = _arguments.label("type", type)
@@ -68,8 +131,25 @@ class Client:
         head = {f"Pushd-Event-{name.title()}": v for name, v in query.items() if _arguments.VISIBLE.fullmatch(v)}
         if headers is not None:
             query |= _arguments.header_parameters(headers)
-        request = Request("POST", f"{path}?{urlencode(query)}", body, head | {"Content-Type": content_type})
-        return self._cluster.call(lambda _: request, read_published, deadline=time.monotonic() + self._max_wait)
+        request = Request("POST", f"{path}?{urlencode(query | schedule)}", body, head | {"Content-Type": content_type})
+        read: Callable[[Any], Published | Scheduled] = read_scheduled if schedule else read_published
+        return self._cluster.call(lambda _: request, read, deadline=time.monotonic() + self._max_wait)
+
+    def cancel_scheduled(self, topic: str, key: str | int | UUID) -> bool:
+        """Cancels the event with this schedule_key. Returns whether it was pending: if so, it is never published.
+
+        It is retried like a publish, and a retry gets the result of the first attempt. It needs the permission sched.
+        """
+        query = {"schedule_key": _arguments.label("key", key)}
+        path = f"/v1/topics/{_arguments.topic(topic)}/scheduled?{urlencode(query)}"
+        request = Request("DELETE", path, headers={"Idempotency-Key": str(uuid4())}, any_response=True)
+        try:
+            self._cluster.call(lambda _: request, read_no_content, deadline=time.monotonic() + self._max_wait)
+        except Error as error:
+            if error.code == "no_such_schedule":
+                return False
+            raise
+        return True
 
     def subscribe(
         self,

@@ -57,6 +57,18 @@ class Published:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Scheduled:
+    """An event that is published at due. duplicate means that an earlier request with the same id scheduled it."""
+
+    topic: str
+    id: str
+    schedule_key: str
+    due: datetime
+    replaced: bool  # another event was pending under the key, and is never published
+    duplicate: bool
+
+
+@dataclass(frozen=True, kw_only=True)
 class Gap:
     """Events that were removed before they were received: the offsets first to last, or 0 and 0 if none are known."""
 
@@ -95,6 +107,19 @@ def event_fields(envelope: Any) -> dict[str, Any]:
 def read_published(result: Any) -> Published:
     fields = {name: result[name] for name in ("topic", "offset", "epoch", "id", "cursor", "duplicate")}
     return Published(time=_parse_time(result["time"]), **fields)
+
+
+def read_scheduled(result: Any) -> Scheduled:
+    if "due" not in result and "offset" in result:
+        detail = "the node cannot schedule events, and has published this one immediately; upgrade all nodes"
+        raise Error("upgrade_pending", detail, 409)
+    fields = {name: result[name] for name in ("topic", "id", "schedule_key", "replaced", "duplicate")}
+    return Scheduled(due=_parse_time(result["due"]), **fields)
+
+
+def read_no_content(content: object) -> None:
+    if content is not None:
+        raise ValueError("the response has a body")
 
 
 def read_gaps(page: Any) -> list[Gap]:

@@ -90,7 +90,7 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    do_GET = do_CONNECT = do_POST
+    do_GET = do_DELETE = do_CONNECT = do_POST
 
     def log_message(self, *_):
         pass

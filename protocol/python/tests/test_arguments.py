@@ -63,7 +63,11 @@ TABLE = {
         "type": (..., NOT_LABELS),
         "id": (..., NOT_LABELS),
         "headers": (..., ["a: b", [("a", "b")], {1: "a"}, {"a": ["b"]}, {"a": b"b"}, {"a": True}]),
+        "delay": (..., [-1, timedelta(seconds=-1), math.nan, math.inf, True, False, "", "10m", 1_800_000_000, NAIVE]),
+        "publish_at": (..., [NAIVE, NAIVE.date(), 0, 1_800_000_000, False, "", "2030-01-01", timedelta(hours=1)]),
+        "schedule_key": (..., ["without a time", *NOT_LABELS]),
     },
+    "cancel_scheduled": {"topic": ("a", [*NOT_TOPICS, "a.*", "."]), "key": ("k", [None, *NOT_LABELS])},
     "subscribe": {
         "topics": ("a", [*NOT_TOPICS, [], ["a", None], [["a"]], {"a": "cursor"}, "a.**.b"]),
         "after": (..., ["", 0, 41, True, -1.5, NAIVE, b"cursor", timedelta(minutes=10)]),

@@ -7,6 +7,7 @@ import queue
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from itertools import islice
 from pathlib import Path
@@ -49,6 +50,19 @@ class Features(unittest.TestCase):
         results = [client.publish("once", n, id="order 7") for n in range(2)]
         self.assertEqual([(r.offset, r.duplicate) for r in results], [(1, False), (1, True)])
 
+    def test_scheduled_events_are_published_unless_replaced_or_canceled(self):
+        client, key = connect("later=pub,sub,sched"), "é &+/#"
+        subscription = client.subscribe("later")
+        first = client.publish("later", "replaced", delay=3600, schedule_key=key)
+        second = client.publish("later", "canceled", publish_at=first.due + timedelta(days=1), schedule_key=key)
+        self.assertEqual((first.replaced, second.replaced, second.schedule_key), (False, True, key))
+        self.assertEqual(second.due - first.due, timedelta(days=1))
+        self.assertEqual([client.cancel_scheduled("later", key) for _ in range(2)], [True, False])
+        for offset, delay in enumerate([0, 0.2], 1):
+            scheduled, event = client.publish("later", delay, delay=delay), next(subscription)
+            self.assertEqual((event.offset, event.id, event.data), (offset, scheduled.schedule_key, delay))
+            self.assertGreaterEqual(event.time, scheduled.due)
+
     def test_refusals_have_the_nodes_code(self):
         user = pushd.escape_segment("a=sub $**=admin b")
         client = connect(f"users.{user}=pub")
@@ -56,6 +70,8 @@ class Features(unittest.TestCase):
         for code, call in [
             ("forbidden", lambda: client.publish("users.a", "")),
             ("forbidden", lambda: client.subscribe(f"users.{user}")),
+            ("forbidden", lambda: client.publish(f"users.{user}", "", delay=1)),
+            ("forbidden", lambda: client.cancel_scheduled(f"users.{user}", "k")),
             ("bad_header", lambda: client.publish(f"users.{user}", "", headers={"a": "1\r\nb: 2"})),
             ("payload_too_large", lambda: client.publish(f"users.{user}", bytes(2_000_000))),
             ("bad_cursor", lambda: connect("a=*").subscribe("a", after="41")),
