@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-const maxClientBytes = 18400 // of the JavaScript client without the lazily imported worker, minified and compressed
+const maxClientBytes = 19300 // of the JavaScript client without the lazily imported worker, minified and compressed
 
 // TestTheNpmPackageWorks installs the client as npm packs it, and uses it in
 // Node, from TypeScript, and in the examples.
@@ -25,7 +25,7 @@ func TestTheNpmPackageWorks(t *testing.T) {
 	notShort(t)
 	t.Parallel()
 	project := npmProject(t)
-	writeFile(t, filepath.Join(project, "use.mts"), `import { Client, Members, type PushdEvent } from "@pushd/client";
+	writeFile(t, filepath.Join(project, "use.mts"), `import { Client, Members, type Published, type PublishOptions, type PushdEvent, type ScheduleOptions } from "@pushd/client";
 import { LiveState, preload } from "@pushd/client/live-state";
 import { disablePush, enablePush } from "@pushd/client/push";
 import "@pushd/client/push-worker";
@@ -34,6 +34,18 @@ const client = new Client({ url: "http://127.0.0.1:7340" });
 const room: Members = new Members();
 const sub = client.subscribe("a", { onEvent: (e: PushdEvent) => e.topic.length, onPresence: (change) => room.take(change) });
 const offset: number | undefined = (await client.publish("a", { b: 1 })).offset;
+const ordinary: Published[] = [await client.publish("a", 1, {} as any), await client.publish("a", 1, {} as PublishOptions), await ({} as ReturnType<Client["publish"]>)];
+for (const result of await client.publishBatch([{ topic: "a" }])) if (!("error" in result)) ordinary.push(result);
+const mock: Pick<Client, "publish" | "publishBatch"> = { publish: async (topic, data, options) => ({ ...ordinary[0], topic }), publishBatch: async (events) => events.map(() => ordinary[0]) };
+class Logging extends Client { publish(topic: string, data: any, options?: PublishOptions) { return super.publish(topic, data, options); } }
+const pending: boolean = await client.cancelScheduled("a", (await client.publish("a", 1, { delay: 5, type: "t" })).schedule_key);
+for (const result of await client.publishBatch([{ topic: "a", delay: "1h" }])) if ("due" in result) result.due.length;
+// @ts-expect-error: a scheduled event has no offset
+(await client.publish("a", 1, { publishAt: new Date(), scheduleKey: "k" })).offset;
+// @ts-expect-error: nor has one that may be scheduled
+(await client.publish("a", 1, {} as ScheduleOptions)).offset;
+// @ts-expect-error: an end cannot be scheduled
+await client.end("a", 1, { delay: 5 });
 // @ts-expect-error: there is no such transport
 client.subscribe("a", { via: "pigeon" });
 for await (const event of sub) console.log(event.id.length, event.data.anything, offset);

@@ -41,6 +41,11 @@ func TestTheJavaScriptSDKUnderstandsOrRefusesItsArguments(t *testing.T) {
 	}
 }
 
+func TestTheJavaScriptSDKSchedulesEvents(t *testing.T) {
+	dir, node := sdkProject(t), startNode(t, "n1")
+	must(t, dir, "node", "--experimental-websocket", "scheduled.mjs", node.url(""))
+}
+
 func TestTheJavaScriptSDKKeepsItsWebSocketThroughStalls(t *testing.T) {
 	must(t, sdkProject(t), "node", "stalls.mjs")
 }

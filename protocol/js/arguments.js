@@ -8,7 +8,7 @@ import { kindOf, toJSON, warnOnce } from "./input.js";
 /**
  * Converts one argument or option, or throws. at names it, as in "publish: topic", and given has the call's arguments by
  * name. Only a required kind is called for undefined and null.
- * @typedef {((value: any, at: string, given: Record<string, unknown>) => any) & {required?: boolean}} Kind
+ * @typedef {((value: any, at: string, given: Record<string, unknown>) => any) & {required?: boolean, critical?: boolean}} Kind
  */
 
 /**
@@ -65,7 +65,7 @@ export function record(kinds, { aliases = {}, refused = [], strict, cause } = {}
       }
       delete result[key];
       if (!Object.hasOwn(aliases, key)) complain(`${prefix}${key} is spelled ${name}`);
-      result[name] ??= source[name] ?? (Object.hasOwn(aliases, key) ? option : convert(lenient(kinds[name]), option, prefix + key, given));
+      result[name] ??= source[name] ?? (Object.hasOwn(aliases, key) || kinds[name].critical ? option : convert(lenient(kinds[name]), option, prefix + key, given));
       if (source[name] != null && option !== null && option !== source[name]) complain(`${prefix}${key} is another name for ${name}; pass only ${name}`);
     }
     for (const name of names) {
@@ -90,6 +90,9 @@ export function kind(want, read) {
 
 /** A kind without a default. @param {Kind} read @returns {Kind} */
 export function required(read) { return Object.assign(read.bind(undefined), { required: true }); }
+
+/** A kind whose invalid value is a TypeError even under a misspelled name. @param {Kind} read @returns {Kind} */
+export function critical(read) { return Object.assign(read.bind(undefined), { critical: true }); }
 
 /** A kind whose default is the unsafe choice, so that null does not select it. @param {Kind} read */
 export function notNull(read) { return required((value, at, given) => (value === undefined ? value : read(value, at, given))); }

@@ -1,11 +1,12 @@
 // Encodes events for publishing, alone and in batches.
 
 import { encode } from "./input.js";
+import { scheduleFields } from "./schedule.js";
 import { newID, query, toBase64 } from "./wire.js";
 
-/** @import { Client, PublishOptions } from "./pushd.js" */
+/** @import { Client, PublishOptions, ScheduleOptions } from "./pushd.js" */
 
-/** @typedef {Omit<PublishOptions, "headers"> & {headers?: [string, string][]}} CheckedOptions as a signature returns them */
+/** @typedef {Omit<PublishOptions, "headers"> & ScheduleOptions & {headers?: [string, string][]}} CheckedOptions as a signature returns them */
 
 const MAX_BATCHED_BYTES = 1 << 16; // a larger payload gains nothing from a batch
 
@@ -22,6 +23,7 @@ export class Publication {
     this.route = route;
     this.ack = ack;
     this.ifMatch = ifMatch;
+    this.schedule = scheduleFields(options);
     this.tries = tries;
     this.signal = signal;
     /** @type {any} text, bytes, or a promise of a Blob's bytes */
@@ -38,7 +40,7 @@ export class Publication {
   /** The path and options of a request of its own. @param {Client} client @returns {Promise<[string, RequestInit]>} */
   async request(client) {
     const { id, type, content_type, headers } = this.fields;
-    const q = query([], this.route === "end" ? {} : { id, type }); // HTTP headers can't carry text outside ASCII
+    const q = query([], this.route === "end" ? {} : { id, type, ...this.schedule }); // HTTP headers can't carry text outside ASCII
     for (const [name, value] of Object.entries(headers)) q.set("header." + name, value);
     /** @type {Record<string, string>} */
     const h = {};
@@ -61,7 +63,7 @@ export class Publication {
   /** The event as an item of a batch. @param {object} [fields] */
   item(fields = this.fields) {
     const data = this.json ? `"data":${this.body}` : `"data_base64":"${toBase64(this.body ?? "")}"`;
-    return `${JSON.stringify({ topic: this.topic, ...fields }).slice(0, -1)},${data}}`;
+    return `${JSON.stringify({ topic: this.topic, ...fields, ...this.schedule }).slice(0, -1)},${data}}`;
   }
 
   /** The event as the argument of a WebSocket's publish command. */
@@ -74,9 +76,9 @@ export function batchRequest(items, ack) {
 }
 
 /** One event of a batch as JSON. @param {any} event @returns {Promise<string>} */
-export async function batchItem({ topic, data, data_base64, id, type, contentType, headers = [], ack, ifMatch, ...unknown }) {
-  const [body, guessed] = encode(data);
-  const fields = { topic, id: String(id ?? newID()), type, headers: Object.fromEntries(headers), content_type: contentType ?? guessed, ack, if_match: ifMatch };
+export async function batchItem({ topic, data, data_base64, id, type, contentType, headers = [], ack, ifMatch, delay, publishAt, scheduleKey, ...unknown }) {
+  const [body, guessed] = encode(data), schedule = scheduleFields({ delay, publishAt, scheduleKey });
+  const fields = { topic, id: String(id ?? newID()), type, headers: Object.fromEntries(headers), content_type: contentType ?? guessed, ack, if_match: ifMatch, ...schedule };
   if (body === undefined) return JSON.stringify({ ...unknown, ...fields, data_base64 }); // the server rejects a misnamed payload
   if (contentType || typeof body !== "string") return JSON.stringify({ ...fields, data_base64: toBase64(body instanceof Promise ? await body : body) });
   return `${JSON.stringify(fields).slice(0, -1)},"data":${typeof data === "string" ? JSON.stringify(body) : body}}`;

@@ -6,11 +6,12 @@
 //
 // An open WebSocket replaces a request for one event. Ephemeral events are pipelined on it, because it keeps their order.
 
-import { batchRequest } from "./publication.js";
-import { PushdError, onAbort, replyError, sleep } from "./wire.js";
+import { Publication, batchItem, batchRequest } from "./publication.js";
+import { confirmSchedule } from "./schedule.js";
+import { SIGNATURES } from "./signatures.js";
+import { PushdError, newID, onAbort, query, replyError, sleep } from "./wire.js";
 
-/** @import { Publication } from "./publication.js" */
-/** @import { Client, Published } from "./pushd.js" */
+/** @import { Client, Published, PublishOptions, Scheduled, ScheduleOptions } from "./pushd.js" */
 /** @import { Socket } from "./socket.js" */
 
 /**
@@ -22,6 +23,11 @@ import { PushdError, onAbort, replyError, sleep } from "./wire.js";
  * @property {boolean} [alone] a batch has rejected it, and only a request of its own returns the full error
  * @property {boolean} [renewed] a new token was fetched after the call
  * @property {any} [unclear] the failure of an attempt that may have stored it
+ */
+
+/**
+ * @typedef {{topic: string, data?: any} & Pick<PublishOptions, "id"|"type"|"contentType"|"headers"|"ack">} BatchEvent
+ * @typedef {{error: {code: string, message: string, retry_after_ms?: number}}} BatchFailure
  */
 
 const MAX_PENDING_CALLS = 100000;
@@ -45,6 +51,52 @@ export class Publisher {
       const queue = new TopicQueue(this.client), result = queue.add(event);
       this.inTurn([event.topic], () => queue.drain(), queue);
       return result;
+    });
+  }
+
+  /** @param {unknown[]} args of Client.publish @returns {Promise<Published | Scheduled>} */
+  async publishOrSchedule(args) {
+    const [topic, data, options] = SIGNATURES.publish(args);
+    const result = confirmSchedule(options, await this.publish(new Publication(topic, data, options, "events")));
+    if (result.error) throw replyError({ ...result.error, status: 409 });
+    return result;
+  }
+
+  /** @param {unknown[]} args of Client.publishBatch @returns {Promise<(Published | Scheduled | BatchFailure)[]>} */
+  async publishBatch(args) {
+    const [events] = /** @type {(BatchEvent & ScheduleOptions)[][]} */ (SIGNATURES.publishBatch(args));
+    const encoded = Promise.all(events.map(batchItem));
+    encoded.catch(() => {}); // reported in its turn
+    const tries = events.some((event) => event.ack === "none") ? 1 : 5; // ephemeral events are not deduplicated
+    const { client } = this, { tokens } = client;
+    return this.inTurn(events.map((event) => String(event.topic)), async () => {
+      const items = await encoded, { token } = tokens;
+      const send = async (/** @type {string[]} */ list) => (await client.call(...batchRequest(list), tries, tokens)).results;
+      const results = await send(items), denied = [...items.keys()].filter((i) => results[i]?.error?.code === "forbidden");
+      if (await tokens.renew(token, results[denied[0]]?.error)) {
+        const retried = await send(denied.map((i) => items[i])).catch(({ code, message }) => denied.map(() => ({ error: { code, message } })));
+        denied.forEach((i, n) => { results[i] = retried[n]; });
+      }
+      return results.map((/** @type {unknown} */ result, /** @type {number} */ i) => confirmSchedule(events[i], result));
+    });
+  }
+
+  /**
+   * All attempts have one Idempotency-Key, so a retry gets the first result and cannot cancel a later event.
+   * @param {string} topic @param {string|number} key @param {Pick<PublishOptions, "tries"|"signal">} [options] @returns {Promise<boolean>}
+   */
+  cancel(topic, key, { tries = 5, signal } = {}) {
+    const { client } = this, { tokens } = client;
+    const path = `/v1/topics/${encodeURIComponent(topic)}/scheduled?${query([], { schedule_key: key })}`;
+    const init = { method: "DELETE", headers: { "Idempotency-Key": newID() }, signal };
+    const send = async (/** @type {number} */ attempt) => {
+      const { status } = await client.exchange(path, init, client.options.timeoutMs * attempt, tokens);
+      if (status !== 204) throw new PushdError("unreachable", "the response is not from pushd; check the proxy");
+      return true;
+    };
+    return this.inTurn([topic], () => client.retry(send, init, tries, tokens)).catch((err) => {
+      if (err?.code === "no_such_schedule") return false;
+      throw err;
     });
   }
 

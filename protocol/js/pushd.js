@@ -26,6 +26,8 @@
  * @typedef {"connecting"|"open"|"closed"} State
  * @typedef {State|"reconnecting"} ConnectionState "reconnecting" from a failure until a subscription is open again
  * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, cursor?: string, duplicate: boolean}} Published
+ * @typedef {{topic: string, id: string, schedule_key: string, due: string, replaced: boolean, duplicate: boolean}} Scheduled
+ * @typedef {import("./schedule.js").ScheduleOptions} ScheduleOptions
  * @typedef {{topic: string, epoch: number, from: number, to: number, reason: "expired"|"deleted"|"epoch_changed", from_unknown?: boolean}} Gap events
  *   that are gone; with from_unknown, the first of them may have been received
  * @typedef {{id: string, info?: any, status?: any, connections?: number, since?: string, nodes?: string[]}} Member
@@ -121,10 +123,13 @@
  * @property {AbortSignal} [signal] stops the worker, as close() does
  */
 
+/** @import { BatchEvent, BatchFailure } from "./publisher.js" */
+/** @import { Deferred, Immediate } from "./schedule.js" */
+
 import { sseBlocks } from "./deprecated.js";
 import { Filter } from "./filter.js";
 import { isAbsolute, nodeURL, startPosition } from "./input.js";
-import { Publication, batchItem, batchRequest } from "./publication.js";
+import { Publication } from "./publication.js";
 import { Publisher } from "./publisher.js";
 import { SharedStream } from "./shared.js";
 import { SIGNATURES, TRANSPORTS } from "./signatures.js";
@@ -205,17 +210,18 @@ export class Client {
     if (base === this.base) this.node = (this.node + 1) % this.nodes.length;
   }
 
+  // The first overload takes options of type any; the last serves ReturnType. With R in each, a mock or subclass may return only Published.
+  /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & Immediate} [options] @returns {Promise<Published>} */
+  /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & Deferred} options @returns {Promise<R>} */
+  /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & ScheduleOptions} [options] @returns {Promise<Published | Scheduled>} */
+  /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions} [options] @returns {Promise<Published>} */
   /**
    * Publishes one event. Strings are sent as text, ArrayBuffer, Uint8Array and Blob as bytes, everything else as JSON.
    * A value that JSON cannot represent, such as a Map, is a TypeError.
    * The event has an id, so it is stored once, however often the client has to try. Events of one topic are stored in
-   * call order, even if the calls are not awaited.
-   * @param {string} topic @param {any} data @param {PublishOptions} [options] @returns {Promise<Published>}
+   * call order, even if the calls are not awaited. With delay or publishAt, it is published later, which needs the permission sched.
    */
-  async publish(topic, data, options) {
-    [topic, data, options] = SIGNATURES.publish(arguments);
-    return this.publisher.publish(new Publication(topic, data, /** @type {any} */ (options), "events"));
-  }
+  publish(/** @type {unknown[]} */ ...args) { return this.publisher.publishOrSchedule(args); }
 
   /**
    * Ends a topic after this client's earlier publishes, with a final event of type pushd.end. Subscriptions finish after it,
@@ -227,28 +233,23 @@ export class Client {
     return this.publisher.publish(new Publication(topic, data, /** @type {any} */ (options), "end"));
   }
 
+  /** @overload @param {(BatchEvent & Immediate)[]} events @returns {Promise<(Published | BatchFailure)[]>} */
+  /** @overload @param {(BatchEvent & ScheduleOptions)[]} events @returns {Promise<(Published | Scheduled | BatchFailure)[]>} */
+  /** @overload @param {BatchEvent[]} events @returns {Promise<(Published | BatchFailure)[]>} */
   /**
    * Publishes up to 1000 events, of any topics, in one request. There is a result for each, in order: what publish
    * returns, or {error: {code, message}}.
-   * @param {({topic: string, data?: any} & Pick<PublishOptions, "id"|"type"|"contentType"|"headers"|"ack">)[]} events
-   * @returns {Promise<(Published | {error: {code: string, message: string, retry_after_ms?: number}})[]>}
    */
-  async publishBatch(events) {
-    [events] = SIGNATURES.publishBatch(arguments);
-    const encoded = Promise.all(events.map(batchItem));
-    encoded.catch(() => {}); // reported in its turn
-    const tries = events.some((event) => event.ack === "none") ? 1 : 5; // ephemeral events are not deduplicated
-    const { tokens } = this;
-    return this.publisher.inTurn(events.map((event) => String(event.topic)), async () => {
-      const items = await encoded, { token } = tokens;
-      const send = async (/** @type {string[]} */ list) => (await this.call(...batchRequest(list), tries, tokens)).results;
-      const results = await send(items), denied = [...items.keys()].filter((i) => results[i]?.error?.code === "forbidden");
-      if (await tokens.renew(token, results[denied[0]]?.error)) {
-        const retried = await send(denied.map((i) => items[i])).catch(({ code, message }) => denied.map(() => ({ error: { code, message } })));
-        denied.forEach((i, n) => { results[i] = retried[n]; });
-      }
-      return results;
-    });
+  publishBatch(/** @type {unknown[]} */ ...args) { return this.publisher.publishBatch(args); }
+
+  /**
+   * Cancels the event with this schedule_key, after this client's earlier publishes to its topic. It needs the permission sched.
+   * @param {string} topic @param {string|number} key @param {Pick<PublishOptions, "tries"|"signal">} [options]
+   * @returns {Promise<boolean>} whether the event was pending, in which case it is never published
+   */
+  async cancelScheduled(topic, key, options) {
+    [topic, key, options] = SIGNATURES.cancelScheduled(arguments);
+    return this.publisher.cancel(topic, key, options);
   }
 
   /**

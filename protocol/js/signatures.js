@@ -1,6 +1,7 @@
 // The signatures of the client's entry points.
 
 import { ANY, CALLBACK, FLAG, JSON_VALUE, SIGNAL, STRING, TEXT, having, kind, lenient, listOf, milliseconds, notNull, numeric, record, required, signature, unlessFalse } from "./arguments.js";
+import { SCHEDULE, SCHEDULE_KEY, schedulable } from "./schedule.js";
 
 /** @import { Kind, NameRules } from "./arguments.js" */
 /** @import { Transport } from "./pushd.js" */
@@ -33,13 +34,14 @@ function headersOf(each) {
 
 const HEADERS = headersOf(TERM);
 const CONDITION = notNull(TEXT); // null must not make a publish unconditional
-const EVENT = { id: TEXT, type: TEXT, contentType: STRING, headers: HEADERS, ack: unlessFalse(STRING), ifMatch: CONDITION };
+const EVENT = { id: TEXT, type: TEXT, contentType: STRING, headers: HEADERS, ack: unlessFalse(STRING), ifMatch: CONDITION, ...SCHEDULE };
 
 /** @type {NameRules} */
 const EVENT_NAMES = {
-  aliases: { event_id: "id", idempotencyKey: "id", eventType: "type", content_type: "contentType", header: "headers", if_match: "ifMatch" },
+  aliases: { event_id: "id", idempotencyKey: "id", eventType: "type", content_type: "contentType", header: "headers", if_match: "ifMatch", publish_at: "publishAt", schedule_key: "scheduleKey" },
   refused: [
-    [/^(delay|defer|schedule|notbefore|countdown|eta$|at$|cron|repeat|(run|start|send|deliver|process|visible|available)(at|after|in)$)/, "pushd has no delays or schedules; publish the event when it is due"],
+    [/^(delay|defer|schedule|notbefore|countdown|eta$|at$|(publish|run|start|send|deliver|process|visible|available)(at|after|in)$)/, "only publish and publishBatch schedule events, with delay or publishAt"],
+    [/^(cron|repeat)/, "events do not recur; publish each one with delay or publishAt"],
     [/^(dedup|idempot|unique|singleton|(job|msg|message)id$)/, "use id, which is stored once", "id"],
     [/^(expect(ed)?($|last|offset|version|seq|rev|stream|pos)|if)/, "use ifMatch, the topic's last offset"],
     [/^(ephemeral|volatile|transient)$/, 'use ack: "none"'],
@@ -92,7 +94,10 @@ export const SUBSCRIBE_NAMES = {
 const NODE = kind("a URL or a list of URLs", (value) => (typeof value === "string" || value?.href ? String(value) : undefined));
 const TOKEN = unlessFalse(kind("a string (pass a function as getToken)", (value) => (typeof value === "string" || value.constructor?.isBuffer?.(value) ? String(value) : undefined)));
 const TIMEOUT = milliseconds(1);
-const BATCH_EVENT = record({ topic: TEXT, data: ANY, data_base64: STRING, ...EVENT }, EVENT_NAMES);
+const BATCH_EVENT = schedulable(record({ topic: TEXT, data: ANY, data_base64: STRING, ...EVENT }, EVENT_NAMES));
+
+/** A URL drops a segment that is empty or only dots, and a DELETE would then address a whole topic. */
+const PATH_TOPIC = required(kind("the name of a topic", (value, at, given) => (/[^.]/.test(AS_STRING(value, at, given)) ? String(value) : undefined)));
 
 /** @type {Record<string, Kind>} */
 const REQUEST_INIT = {
@@ -122,10 +127,11 @@ export const SIGNATURES = {
       WebSocket: CALLBACK,
     }),
   }),
-  publish: signature("publish", { topic: TOPIC, data: ANY, options: record({ ...EVENT, tries: TRIES, signal: SIGNAL }, {
+  publish: signature("publish", { topic: TOPIC, data: ANY, options: schedulable(record({ ...EVENT, tries: TRIES, signal: SIGNAL }, {
     ...EVENT_NAMES,
     cause: ({ data }) => (typeof data === "string" ? ". If this object is the payload, as in Pusher, call publish(topic, data, { type })" : ""),
-  }) }),
+  })) }),
+  cancelScheduled: signature("cancelScheduled", { topic: PATH_TOPIC, key: SCHEDULE_KEY, options: record({ tries: TRIES, signal: SIGNAL }) }),
   end: signature("end", { topic: TOPIC, data: ANY, options: record({ contentType: STRING, headers: HEADERS, ifMatch: CONDITION, tries: TRIES, signal: SIGNAL }, {
     refused: EVENT_NAMES.refused?.filter(([pattern]) => !pattern.test("dedup")), // a topic ends only once
     aliases: { content_type: "contentType", header: "headers", if_match: "ifMatch" },

@@ -18,7 +18,7 @@ test("the other spellings of id store an event once", async () => {
 test("a publish that would be misread stores nothing", async () => {
   for (const publish of Object.values(publishers)) {
     for (const [options, advice] of [
-      [{ delay: "1h" }, /no delays/], [{ delayMs: 5 }, /no delays/], [{ run_at: new Date() }, /no delays/],
+      [{ cron: "0 * * * *" }, /do not recur/], [{ delayMs: 5 }, /delay or publishAt/], [{ run_at: new Date() }, /delay or publishAt/],
       [{ jobId: "a" }, /use id/], [{ expectedOffset: 1 }, /use ifMatch/], [{ ephemeral: true }, /ack/], [{ id: {} }, /id must be/], [{ id: NaN }, /id must be/],
       [{ type: false }, /type must be/], [{ ifMatch: null }, /ifMatch must be/], [{ headers: "a=b" }, /headers must be/], [{ headers: { user: { id: 1 } } }, /headers\.user must be/],
     ]) await assert.rejects(publish("misread", options), { name: "TypeError", message: advice });
@@ -59,7 +59,6 @@ test("what a released application passes keeps working", async () => {
   const lax = new Client({ url: [new URL(url), undefined], token: null, getToken: false, timeoutMs: "30000", pingMs: NaN, debug: true });
   assertLogged(/unknown option "debug"/, /pingMs must be/);
   await lax.publish(7, "a", { id: new RowID(), type: null, headers: { on: true, none: null }, tries: 0, delay: 0 });
-  assertLogged(/unknown option "delay"/);
   const [event] = (await lax.history(7, { limit: "1", after: null })).events;
   assert.deepEqual([event.id, event.headers], ["row-1", { on: "true" }]);
   let count;

@@ -22,6 +22,7 @@ let ids = 0;
 const calls = {
   "Client": { args: () => [{ url }], options: "ClientOptions" },
   "Client.publish": { args: () => ["walk", 1, {}], options: "PublishOptions" },
+  "Client.cancelScheduled": { args: () => ["walk", "key", {}], options: true },
   "Client.end": { args: () => ["walk.ended", 1, {}], options: true },
   "Client.publishBatch": { args: () => [[{ topic: "walk", data: 1 }]] },
   "Client.history": { args: () => ["walk", {}], options: "HistoryOptions FilterOptions" },
@@ -109,6 +110,7 @@ async function checkOptions(short, call, { args, options, passes }) {
 
 const walked = [];
 for await (const [name, call] of entryPoints()) {
+  if (walked.includes(name)) continue; // an overload
   walked.push(name);
   await test(name, async () => {
     assert(calls[name], "add valid arguments for it to calls");

@@ -1,5 +1,6 @@
 export type Kind = ((value: any, at: string, given: Record<string, unknown>) => any) & {
     required?: boolean;
+    critical?: boolean;
 };
 export type NameRules = {
     /**
@@ -37,6 +38,8 @@ export declare function pick(options: object, kinds: Record<string, Kind>): obje
 export declare function kind(want: string, read: Kind): Kind;
 /** A kind without a default. @param {Kind} read @returns {Kind} */
 export declare function required(read: Kind): Kind;
+/** A kind whose invalid value is a TypeError even under a misspelled name. @param {Kind} read @returns {Kind} */
+export declare function critical(read: Kind): Kind;
 /** A kind whose default is the unsafe choice, so that null does not select it. @param {Kind} read */
 export declare function notNull(read: Kind): Kind;
 /** A kind that the result does not depend on: an invalid value gets a warning. @param {Kind} read @param {unknown} [fallback] @returns {Kind} */

@@ -1,5 +1,5 @@
-import type { Client, PublishOptions } from "./pushd.js";
-export type CheckedOptions = Omit<PublishOptions, "headers"> & {
+import type { Client, PublishOptions, ScheduleOptions } from "./pushd.js";
+export type CheckedOptions = Omit<PublishOptions, "headers"> & ScheduleOptions & {
     headers?: [string, string][];
 };
 /** A snapshot of the arguments of publish or end, which the application may reuse while the event is queued. */
@@ -8,6 +8,7 @@ export declare class Publication {
     route: "end" | "events";
     ack: "none" | "quorum" | undefined;
     ifMatch: number | undefined;
+    schedule: object | undefined;
     tries: number;
     signal: AbortSignal | undefined;
     /** @type {any} text, bytes, or a promise of a Blob's bytes */
@@ -35,4 +36,4 @@ export declare class Publication {
 /** The path and options of a batch request. @param {string[]} items @param {string} [ack] @returns {[string, RequestInit]} */
 export declare function batchRequest(items: string[], ack?: string): [string, RequestInit];
 /** One event of a batch as JSON. @param {any} event @returns {Promise<string>} */
-export declare function batchItem({ topic, data, data_base64, id, type, contentType, headers, ack, ifMatch, ...unknown }: any): Promise<string>;
+export declare function batchItem({ topic, data, data_base64, id, type, contentType, headers, ack, ifMatch, delay, publishAt, scheduleKey, ...unknown }: any): Promise<string>;

@@ -1,5 +1,5 @@
-import type { Publication } from "./publication.js";
-import type { Client, Published } from "./pushd.js";
+import { Publication } from "./publication.js";
+import type { Client, Published, PublishOptions, Scheduled } from "./pushd.js";
 import type { Socket } from "./socket.js";
 export type Pending = {
     event: Publication;
@@ -22,6 +22,17 @@ export type Pending = {
      */
     unclear?: any;
 };
+export type BatchEvent = {
+    topic: string;
+    data?: any;
+} & Pick<PublishOptions, "id" | "type" | "contentType" | "headers" | "ack">;
+export type BatchFailure = {
+    error: {
+        code: string;
+        message: string;
+        retry_after_ms?: number;
+    };
+};
 /** The queues of one client. */
 export declare class Publisher {
     client: Client;
@@ -35,6 +46,15 @@ export declare class Publisher {
     constructor(client: Client);
     /** @param {Publication} event @returns {Promise<Published>} */
     publish(event: Publication): Promise<Published>;
+    /** @param {unknown[]} args of Client.publish @returns {Promise<Published | Scheduled>} */
+    publishOrSchedule(args: unknown[]): Promise<Published | Scheduled>;
+    /** @param {unknown[]} args of Client.publishBatch @returns {Promise<(Published | Scheduled | BatchFailure)[]>} */
+    publishBatch(args: unknown[]): Promise<(Published | Scheduled | BatchFailure)[]>;
+    /**
+     * All attempts have one Idempotency-Key, so a retry gets the first result and cannot cancel a later event.
+     * @param {string} topic @param {string|number} key @param {Pick<PublishOptions, "tries"|"signal">} [options] @returns {Promise<boolean>}
+     */
+    cancel(topic: string, key: string | number, { tries, signal }?: Pick<PublishOptions, "tries" | "signal">): Promise<boolean>;
     /** Starts a call unless too many are pending. @template T @param {() => Promise<T>} start @returns {Promise<T>} */
     admit<T>(start: () => Promise<T>): Promise<T>;
     /**

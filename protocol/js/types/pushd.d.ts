@@ -35,6 +35,15 @@ export type Published = {
     cursor?: string;
     duplicate: boolean;
 };
+export type Scheduled = {
+    topic: string;
+    id: string;
+    schedule_key: string;
+    due: string;
+    replaced: boolean;
+    duplicate: boolean;
+};
+export type ScheduleOptions = import("./schedule.js").ScheduleOptions;
 export type Gap = {
     topic: string;
     epoch: number;
@@ -295,6 +304,8 @@ export type ConsumeOptions = {
      */
     signal?: AbortSignal;
 };
+import type { BatchEvent, BatchFailure } from "./publisher.js";
+import type { Deferred, Immediate } from "./schedule.js";
 /**
  * @template [T=any]
  * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, type?: string, content_type?: string,
@@ -311,6 +322,8 @@ export type ConsumeOptions = {
  * @typedef {"connecting"|"open"|"closed"} State
  * @typedef {State|"reconnecting"} ConnectionState "reconnecting" from a failure until a subscription is open again
  * @typedef {{topic: string, offset?: number, epoch?: number, id: string, time: string, cursor?: string, duplicate: boolean}} Published
+ * @typedef {{topic: string, id: string, schedule_key: string, due: string, replaced: boolean, duplicate: boolean}} Scheduled
+ * @typedef {import("./schedule.js").ScheduleOptions} ScheduleOptions
  * @typedef {{topic: string, epoch: number, from: number, to: number, reason: "expired"|"deleted"|"epoch_changed", from_unknown?: boolean}} Gap events
  *   that are gone; with from_unknown, the first of them may have been received
  * @typedef {{id: string, info?: any, status?: any, connections?: number, since?: string, nodes?: string[]}} Member
@@ -401,6 +414,8 @@ export type ConsumeOptions = {
  * @property {(error: any, event?: LeasedEvent) => any} [onError] a failure after which the worker continues; console.error by default
  * @property {AbortSignal} [signal] stops the worker, as close() does
  */
+/** @import { BatchEvent, BatchFailure } from "./publisher.js" */
+/** @import { Deferred, Immediate } from "./schedule.js" */
 import { sseBlocks } from "./deprecated.js";
 import { Members, Subscription } from "./subscription.js";
 import { PushdError, escapeSegment } from "./wire.js";
@@ -421,36 +436,86 @@ export declare class Client {
     get base(): string;
     /** Switches to the next node. @deprecated The client fails over automatically. */
     next(): void;
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & Immediate} [options] @returns {Promise<Published>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & Deferred} options @returns {Promise<R>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & ScheduleOptions} [options] @returns {Promise<Published | Scheduled>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions} [options] @returns {Promise<Published>} */
     /**
      * Publishes one event. Strings are sent as text, ArrayBuffer, Uint8Array and Blob as bytes, everything else as JSON.
      * A value that JSON cannot represent, such as a Map, is a TypeError.
      * The event has an id, so it is stored once, however often the client has to try. Events of one topic are stored in
-     * call order, even if the calls are not awaited.
-     * @param {string} topic @param {any} data @param {PublishOptions} [options] @returns {Promise<Published>}
+     * call order, even if the calls are not awaited. With delay or publishAt, it is published later, which needs the permission sched.
      */
-    publish(topic: string, data: any, options?: PublishOptions): Promise<Published>;
+    publish<R extends Scheduled>(topic: string, data: any, options?: PublishOptions & Immediate): Promise<Published>;
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & Immediate} [options] @returns {Promise<Published>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & Deferred} options @returns {Promise<R>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & ScheduleOptions} [options] @returns {Promise<Published | Scheduled>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions} [options] @returns {Promise<Published>} */
+    /**
+     * Publishes one event. Strings are sent as text, ArrayBuffer, Uint8Array and Blob as bytes, everything else as JSON.
+     * A value that JSON cannot represent, such as a Map, is a TypeError.
+     * The event has an id, so it is stored once, however often the client has to try. Events of one topic are stored in
+     * call order, even if the calls are not awaited. With delay or publishAt, it is published later, which needs the permission sched.
+     */
+    publish<R extends Scheduled>(topic: string, data: any, options: PublishOptions & Deferred): Promise<R>;
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & Immediate} [options] @returns {Promise<Published>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & Deferred} options @returns {Promise<R>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & ScheduleOptions} [options] @returns {Promise<Published | Scheduled>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions} [options] @returns {Promise<Published>} */
+    /**
+     * Publishes one event. Strings are sent as text, ArrayBuffer, Uint8Array and Blob as bytes, everything else as JSON.
+     * A value that JSON cannot represent, such as a Map, is a TypeError.
+     * The event has an id, so it is stored once, however often the client has to try. Events of one topic are stored in
+     * call order, even if the calls are not awaited. With delay or publishAt, it is published later, which needs the permission sched.
+     */
+    publish<R extends Scheduled>(topic: string, data: any, options?: PublishOptions & ScheduleOptions): Promise<Published | Scheduled>;
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & Immediate} [options] @returns {Promise<Published>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & Deferred} options @returns {Promise<R>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions & ScheduleOptions} [options] @returns {Promise<Published | Scheduled>} */
+    /** @template {Scheduled} R @overload @param {string} topic @param {any} data @param {PublishOptions} [options] @returns {Promise<Published>} */
+    /**
+     * Publishes one event. Strings are sent as text, ArrayBuffer, Uint8Array and Blob as bytes, everything else as JSON.
+     * A value that JSON cannot represent, such as a Map, is a TypeError.
+     * The event has an id, so it is stored once, however often the client has to try. Events of one topic are stored in
+     * call order, even if the calls are not awaited. With delay or publishAt, it is published later, which needs the permission sched.
+     */
+    publish<R extends Scheduled>(topic: string, data: any, options?: PublishOptions): Promise<Published>;
     /**
      * Ends a topic after this client's earlier publishes, with a final event of type pushd.end. Subscriptions finish after it,
      * and later publishes fail with topic_ended. It needs the permission end. Repeating it returns a duplicate.
      * @param {string} topic @param {any} [data] @param {Pick<PublishOptions, "contentType"|"headers"|"ifMatch"|"tries"|"signal">} [options] @returns {Promise<Published>}
      */
     end(topic: string, data?: any, options?: Pick<PublishOptions, "contentType" | "headers" | "ifMatch" | "tries" | "signal">): Promise<Published>;
+    /** @overload @param {(BatchEvent & Immediate)[]} events @returns {Promise<(Published | BatchFailure)[]>} */
+    /** @overload @param {(BatchEvent & ScheduleOptions)[]} events @returns {Promise<(Published | Scheduled | BatchFailure)[]>} */
+    /** @overload @param {BatchEvent[]} events @returns {Promise<(Published | BatchFailure)[]>} */
     /**
      * Publishes up to 1000 events, of any topics, in one request. There is a result for each, in order: what publish
      * returns, or {error: {code, message}}.
-     * @param {({topic: string, data?: any} & Pick<PublishOptions, "id"|"type"|"contentType"|"headers"|"ack">)[]} events
-     * @returns {Promise<(Published | {error: {code: string, message: string, retry_after_ms?: number}})[]>}
      */
-    publishBatch(events: ({
-        topic: string;
-        data?: any;
-    } & Pick<PublishOptions, "id" | "type" | "contentType" | "headers" | "ack">)[]): Promise<(Published | {
-        error: {
-            code: string;
-            message: string;
-            retry_after_ms?: number;
-        };
-    })[]>;
+    publishBatch(events: (BatchEvent & Immediate)[]): Promise<(Published | BatchFailure)[]>;
+    /** @overload @param {(BatchEvent & Immediate)[]} events @returns {Promise<(Published | BatchFailure)[]>} */
+    /** @overload @param {(BatchEvent & ScheduleOptions)[]} events @returns {Promise<(Published | Scheduled | BatchFailure)[]>} */
+    /** @overload @param {BatchEvent[]} events @returns {Promise<(Published | BatchFailure)[]>} */
+    /**
+     * Publishes up to 1000 events, of any topics, in one request. There is a result for each, in order: what publish
+     * returns, or {error: {code, message}}.
+     */
+    publishBatch(events: (BatchEvent & ScheduleOptions)[]): Promise<(Published | Scheduled | BatchFailure)[]>;
+    /** @overload @param {(BatchEvent & Immediate)[]} events @returns {Promise<(Published | BatchFailure)[]>} */
+    /** @overload @param {(BatchEvent & ScheduleOptions)[]} events @returns {Promise<(Published | Scheduled | BatchFailure)[]>} */
+    /** @overload @param {BatchEvent[]} events @returns {Promise<(Published | BatchFailure)[]>} */
+    /**
+     * Publishes up to 1000 events, of any topics, in one request. There is a result for each, in order: what publish
+     * returns, or {error: {code, message}}.
+     */
+    publishBatch(events: BatchEvent[]): Promise<(Published | BatchFailure)[]>;
+    /**
+     * Cancels the event with this schedule_key, after this client's earlier publishes to its topic. It needs the permission sched.
+     * @param {string} topic @param {string|number} key @param {Pick<PublishOptions, "tries"|"signal">} [options]
+     * @returns {Promise<boolean>} whether the event was pending, in which case it is never published
+     */
+    cancelScheduled(topic: string, key: string | number, options?: Pick<PublishOptions, "tries" | "signal">): Promise<boolean>;
     /**
      * Reads a page of stored events, oldest first. To continue forward, pass its cursor as after; backward, its before as before.
      * With a filter, a page can be short or empty although there is more: check up_to_date or has_older.

@@ -38,6 +38,7 @@ export declare const SUBSCRIBE_NAMES: typeof FILTER_NAMES;
 export declare const SIGNATURES: {
     Client: (args: ArrayLike<unknown>) => any[];
     publish: (args: ArrayLike<unknown>) => any[];
+    cancelScheduled: (args: ArrayLike<unknown>) => any[];
     end: (args: ArrayLike<unknown>) => any[];
     publishBatch: (args: ArrayLike<unknown>) => any[];
     history: (args: ArrayLike<unknown>) => any[];
