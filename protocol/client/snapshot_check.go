@@ -13,6 +13,9 @@ import (
 // of an interrupted restore of the same snapshot are no conflict. It checks nothing without the admin permission on
 // $topics.
 func (a *Admin) CheckRestore(ctx context.Context, r io.Reader, o RestoreOptions) error {
+	if o.ScheduledOnly {
+		return nil
+	}
 	s := restorer{admin: a, options: o, events: restore{client: a.client}}
 	existing, err := s.existingTopics(ctx)
 	if protocol.CodeOf(err) == protocol.Forbidden {

@@ -20,6 +20,10 @@ const reasonRetimed = "restored with events whose times may have changed; after 
 type RestoreOptions struct {
 	Topics     []protocol.Selector // if set, only the events and pending events of these topics, and their Web Push devices unless the cluster has some
 	NoWebhooks bool
+
+	// ScheduledOnly restores nothing but pending events, also into topics that exist. It completes a restore that failed
+	// in its last step: once an overdue event is published, its topic conflicts with a repeat of the whole restore.
+	ScheduledOnly bool
 }
 
 // RestoreReport counts what was restored.
@@ -32,6 +36,7 @@ type RestoreReport struct {
 
 	Scheduled        int `json:"scheduled,omitempty"`         // pending events
 	ScheduledSkipped int `json:"scheduled_skipped,omitempty"` // others, whose key has another event or whose topic has ended
+	ScheduledLeft    int `json:"scheduled_left,omitempty"`    // after a failure that followed the last stored event; see [RestoreOptions].ScheduledOnly
 }
 
 // Restore is [Admin.RestoreSnapshot] with options. It restores revocations before the events that they protect, and
@@ -56,7 +61,8 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Res
 	if err == nil {
 		err = s.restoreScheduled(ctx)
 	}
-	if left := len(s.scheduled) - s.report.Scheduled - s.report.ScheduledSkipped; err != nil && left > 0 {
+	s.report.ScheduledLeft = len(s.scheduled) - s.report.Scheduled - s.report.ScheduledSkipped
+	if left := s.report.ScheduledLeft; left > 0 {
 		err = fmt.Errorf("%w\n%d of %d pending events remain to be restored", err, left, len(s.scheduled))
 	}
 	return s.report, err
@@ -80,6 +86,9 @@ type restorer struct {
 }
 
 func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
+	if s.options.ScheduledOnly && p.Scheduled == nil {
+		return nil
+	}
 	if n := len(s.revocations); n == protocol.MaxRevocationBatch || n > 0 && p.Revocation == nil {
 		if err := s.admin.RevokeAll(ctx, s.revocations); err != nil {
 			return fmt.Errorf("revocations: %w", err)

@@ -93,7 +93,7 @@ func TestARestoreSchedulesOnlyAfterEverythingElse(t *testing.T) {
 				_, _ = io.WriteString(w, `{"stored":1}`)
 			})
 			report, err := c.Admin().Restore(t.Context(), bytes.NewReader(file), RestoreOptions{})
-			remains := err != nil && strings.Contains(err.Error(), "1 of 1 pending events remain")
+			remains := err != nil && report.ScheduledLeft == 1 && strings.Contains(err.Error(), "1 of 1 pending events remain")
 			if !slices.Equal(posts, order[:test.posts]) || report.Scheduled != test.restored || remains != (test.restored == 0) {
 				t.Errorf("got %+v, %v after %s, want %+v", report, err, posts, test)
 			}

@@ -37,6 +37,7 @@ The command names them before it writes anything, and asks on a terminal.`,
 				Flags: append(clientFlags(),
 					&cli.StringSliceFlag{Name: "topic", Usage: "restore only `TOPIC`, or the topics of a pattern, with their pending events and Web Push devices; repeatable"},
 					&cli.BoolFlag{Name: "no-webhooks", Usage: "skip the snapshot's webhooks, so that a copy of a cluster calls no endpoints"},
+					&cli.BoolFlag{Name: "scheduled-only", Usage: "restore only the pending events, also into topics that exist"},
 					forceFlag(),
 				),
 				Action: withClient(1, restoreSnapshot),
@@ -152,6 +153,9 @@ func restoreSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 	if err := source.read(c, survey.add); err != nil {
 		return err // a damaged one is not begun with
 	}
+	if survey.scheduledOnly && survey.scheduled == 0 {
+		return protocol.NoSuchSchedule.Errorf("%s has no pending events to restore; to list its topics: pushctl snapshot inspect %s", path, path)
+	}
 	if len(only) > 0 && len(survey.ages) == 0 && survey.scheduled == 0 {
 		return protocol.NoSuchTopic.Errorf("%s has no events of %s; to list its topics: pushctl snapshot inspect %s", path, strings.Join(c.StringSlice("topic"), ", "), path)
 	}
@@ -159,7 +163,7 @@ func restoreSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 	if err != nil {
 		return err
 	}
-	o := client.RestoreOptions{Topics: only, NoWebhooks: c.Bool("no-webhooks")}
+	o := client.RestoreOptions{Topics: only, NoWebhooks: c.Bool("no-webhooks"), ScheduledOnly: survey.scheduledOnly}
 	if err := cl.Admin().CheckRestore(c.Context, io.NewSectionReader(f, 0, info.Size()), o); err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
@@ -186,6 +190,9 @@ func printRestore(c *cli.Context, p *printer, result client.RestoreReport, err e
 	}
 	if result.Retimed > 0 {
 		warnf(c, "%d events got a new time, because their partitions had newer entries or the cluster's clock is behind; restore into a new cluster to keep all times", result.Retimed)
+	}
+	if result.ScheduledLeft > 0 {
+		return fmt.Errorf("%w\nrun the same command again to resume; if it reports that a topic exists, add --scheduled-only", err)
 	}
 	if done := result.Restored + result.Known; err != nil && done > 0 {
 		return fmt.Errorf("%w\n%d events were restored; run the same command again to resume", err, done)

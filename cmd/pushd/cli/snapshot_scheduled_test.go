@@ -108,3 +108,19 @@ func TestARestoreSelectsPendingEventsAndKeepsNewerOnes(t *testing.T) {
 	}
 	wantPrinted(t, `"both".*"old".*"only".*"old".*"replaced".*"new"`, "scheduled", "-o", "ndjson")
 }
+
+func TestPendingEventsAloneAreRestoredIntoATopicThatExists(t *testing.T) {
+	t.Setenv("PUSHD_SERVER", startNode(t))
+	path := filepath.Join(t.TempDir(), "all.snapshot")
+	mustPushd(t, "", "publish", "a", "now")
+	mustPushd(t, "", "publish", "b", "now")
+	mustPushd(t, "", "publish", "a", "later", "--delay", "1h", "--schedule-key", "k")
+	mustPushd(t, "", "snapshot", "save", path)
+	mustPushd(t, "", "scheduled", "rm", "a", "k")
+	mustPushd(t, "", "topics", "rm", "b")
+	wantPrinted(t, "^RESTORED\n0\npushctl: restored 1 pending event\n$", "snapshot", "restore", path, "--scheduled-only")
+	wantPrinted(t, `\na +k `, "scheduled")
+	if code, _, talk := pushd("", "snapshot", "restore", path, "--scheduled-only", "--topic", "b"); code != exitNotFound {
+		t.Errorf("a topic without pending events: got exit code %d and %q, want %d", code, talk, exitNotFound)
+	}
+}

@@ -18,9 +18,10 @@ import (
 
 // A restoreSurvey reads a snapshot to predict what restoring it does to a cluster.
 type restoreSurvey struct {
-	only     []protocol.Selector // empty: the whole snapshot
-	change   policyChange        // adds the snapshot's policies to the cluster's
-	policies *catalog.Catalog    // those after the change; nil if the cluster's are unknown
+	only          []protocol.Selector // empty: the whole snapshot
+	scheduledOnly bool
+	change        policyChange     // adds the snapshot's policies to the cluster's
+	policies      *catalog.Catalog // those after the change; nil if the cluster's are unknown
 
 	ages    map[string]time.Duration // max_age, for each topic that is restored
 	expired uint64                   // events beyond it
@@ -30,7 +31,7 @@ type restoreSurvey struct {
 }
 
 func newRestoreSurvey(c *cli.Context, cl *client.Client, only []protocol.Selector) *restoreSurvey {
-	s := &restoreSurvey{only: only, ages: map[string]time.Duration{}}
+	s := &restoreSurvey{only: only, scheduledOnly: c.Bool("scheduled-only"), ages: map[string]time.Duration{}}
 	all, err := cl.Admin().Policies(c.Context)
 	if err == nil { // a restore of some topics does not need that permission
 		s.policies = &catalog.Catalog{}
@@ -40,6 +41,9 @@ func newRestoreSurvey(c *cli.Context, cl *client.Client, only []protocol.Selecto
 }
 
 func (s *restoreSurvey) add(part wire.SnapshotPart) error {
+	if s.scheduledOnly && part.Scheduled == nil {
+		return nil
+	}
 	if part.Head != nil && s.policies != nil {
 		s.addPolicies(part.Head.Policies)
 	}
@@ -94,7 +98,7 @@ func (s *restoreSurvey) announce(c *cli.Context) error {
 	if receivers := s.receivers(); len(receivers) > 0 {
 		risks = append(risks, fmt.Sprintf("the restored events are delivered as new ones, even if they were finished before, to %s; to avoid that, restore before you add consumers and webhooks", receivers))
 	}
-	if err := s.change.unlisted; err != nil {
+	if err := s.change.unlisted; err != nil && !s.scheduledOnly {
 		risks = append(risks, fmt.Sprintf("any existing consumer or webhook gets the restored events of its topics as new ones; %v", err))
 	}
 	if len(s.change.after) > len(s.change.before) {
