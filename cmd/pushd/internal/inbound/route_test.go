@@ -19,7 +19,7 @@ func TestTheURLsThatProvidersUse(t *testing.T) {
 	} {
 		f := newFixture(t, newSecret)
 		method, path, _ := strings.Cut(request, " ")
-		w, r := httptest.NewRecorder(), httptest.NewRequest(method, "/v1/sources/"+path+"?delay=0&eta=1&type=x", strings.NewReader("{}"))
+		w, r := httptest.NewRecorder(), httptest.NewRequest(method, "/v1/sources/"+path+"?delay=1&type=x", strings.NewReader("{}"))
 		r.Header.Set("X-Hub-Signature-256", fmt.Sprintf("sha256=%x", mac([]byte(newSecret), "{}")))
 		route := api.NewRoutes([]api.Route{f.route()}).Find(r)
 		if err := route.Methods[method](w, r); err != nil {
@@ -31,21 +31,6 @@ func TestTheURLsThatProvidersUse(t *testing.T) {
 		}
 		if log := f.log.String(); (log != "") != (w.Code != http.StatusOK) || strings.Contains(log+w.Body.String(), "hunter2") {
 			t.Errorf("%s: got the log %q and %s, want a line for each refusal, and nothing after the name", request, log, w.Body)
-		}
-	}
-}
-
-func TestASourceRefusesADelay(t *testing.T) {
-	const body = `{"delay":"10m"}`
-	for query, want := range map[string]int{"": 200, "delay=&publish_at=false": 200, "delay=10m": 400, "a=b&publishAt=2030-01-02": 400} {
-		f := newFixture(t, newSecret)
-		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/sources/github?"+query, strings.NewReader(body))
-		r.Header.Set("X-Hub-Signature-256", fmt.Sprintf("sha256=%x", mac([]byte(newSecret), body)))
-		if err := api.NewRoutes([]api.Route{f.route()}).Find(r).Methods[http.MethodPost](w, r); err != nil {
-			api.WriteProblem(w, err)
-		}
-		if w.Code != want || (f.stored != nil) != (want == http.StatusOK) {
-			t.Errorf("?%s: got %d and %d events, want %d", query, w.Code, len(f.stored), want)
 		}
 	}
 }

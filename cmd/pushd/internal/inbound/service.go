@@ -175,9 +175,6 @@ func (s *Service) receive(w http.ResponseWriter, r *http.Request, p *api.Publish
 	if err := c.verify(source, body); err != nil {
 		return none, source.explain(err)
 	}
-	if err := api.RefuseDelayedRequest("an inbound webhook", r); err != nil {
-		return none, err
-	}
 	publish := protocol.Publish{Event: source.event(&c, r.Header, body)}
 	if err := p.Admit(nil, &publish); err != nil {
 		return none, err
