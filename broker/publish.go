@@ -110,12 +110,19 @@ func (b *Broker) submit(ctx context.Context, list []protocol.Publish, r *request
 	byPartition := make([][]*pending, len(r.catalog.Partitions))
 	var refused []Result
 	var live []*Record
+	invalid := map[string]error{} // by topic; noting these in r would also stop the earlier events, which are not sent yet
 	for i := range list {
 		p := &all[i]
 		p.request, p.index, p.deadline = r, i, deadline
+		if err := invalid[list[i].Event.Topic]; err != nil {
+			refused = append(refused, Result{Index: i, Err: notAttempted(list[i].Event.Topic, err)})
+			continue
+		}
 		if result, answered := b.prepare(p, &list[i]); answered {
 			if result.Err == nil {
 				live = append(live, &Record{Event: p.Event})
+			} else if !r.isUnordered {
+				invalid[list[i].Event.Topic] = result.Err
 			}
 			refused = append(refused, result)
 			continue

@@ -86,6 +86,11 @@ func (r *request) failureOf(topic string) error {
 	if err == nil {
 		return nil
 	}
+	return notAttempted(topic, err)
+}
+
+// notAttempted returns the error of an event that follows one which failed with err.
+func notAttempted(topic string, err error) error {
 	return protocol.CodeOf(err).Errorf("not attempted, since an earlier event of %s in this request failed: %v", topic, err)
 }
 

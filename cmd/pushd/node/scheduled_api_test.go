@@ -173,7 +173,7 @@ func TestSchedulingAPIStoresNothingOfABadRequest(t *testing.T) {
 		u.send("POST /v1/topics/a/end?delay=1s", "400 scheduled")
 		u.send(`POST /v1/events?delay=1s&schedule_key=k {"topic":"a"}`, "400 schedule_key")
 		for _, fields := range []string{`"ack":"none"`, `"publish_at":"9999-12-31"`} {
-			u.send(`POST /v1/events?topic=a&delay=1s [{`+fields+`}]`, "207 bad_request")
+			u.send(`POST /v1/events?topic=a&delay=1s [{`+fields+`},{"id":"next"}]`, "207 attempted")
 		}
 		u.send(`POST /v1/events?topic=a&delay=1s [{"delay":"soon"},{"id":"next"}]`, "207 attempted")
 		u.wantPending("", "")
