@@ -11,6 +11,7 @@
 //	Leases         a consumer leases each event to one worker at a time, until it is finished
 //	Backlog        a topic refuses jobs exactly while it is full, and stores none that it refused
 //	Completion     a webhook or consumer delivers every accepted event, or lists it as a dead letter
+//	Schedule       a scheduled event is published once and not early, unless it was canceled or replaced
 //	CompareAndSet  publishes with an expected offset are linearizable
 //	Timeline       what happened, in words
 //	Waits          how long publishers waited, by fault
