@@ -29,7 +29,8 @@ import (
 // time. At the end every reader must have had every acknowledged event once and in
 // order, every node must have the same history, webhooks everything at least once,
 // and publishes with an expected offset must be linearizable. The clients of
-// package witness check that no node passes stale state off as current, and that gaps are right.
+// package witness check that no node passes stale state off as current, that gaps are right, and that
+// scheduled events are published once and not early, unless they were canceled or replaced.
 //
 // The partitions split just before one of the faults, or three times in a long run.
 //

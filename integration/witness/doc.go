@@ -9,6 +9,7 @@
 //	subscribers     start anywhere, add selectors, and resume from any event's cursor
 //	workers         of parallel and ordered consumers: they ack, nack, extend, stall and die
 //	producers       of jobs: they fill a topic that rejects, and exceed the default retention of another
+//	schedulers      schedule events, and replace or cancel many just as they become due
 //	holders         a webhook and a consumer with default settings and outages, on topics below "owed"
 //
 // The suite adds backups, and visits to nodes that have just been started.

@@ -43,6 +43,7 @@ type Options struct {
 	Seed     uint64
 	Pause    time.Duration // between a client's requests, on average
 	Patience time.Duration // see [oracle.Liveness]
+	Ahead    time.Duration // of cluster time, compared with the clients' clock
 	Wrong    func(error)   // reports what an oracle has found
 	Counts   *Counts
 	Long     bool // runs the consumer of a full topic with every seed, and replays every consumer
@@ -53,11 +54,17 @@ type Options struct {
 }
 
 // Counts say how much was checked.
-type Counts struct{ pages, gaps, unknownGaps, deletions, backups, leases, deadLetters, refusals atomic.Int64 }
+type Counts struct {
+	pages, gaps, unknownGaps, deletions, backups, leases, deadLetters, refusals atomic.Int64
+
+	scheduled, unscheduled atomic.Int64 // scheduled events that were published, and that were canceled or replaced
+}
 
 func (c *Counts) String() string {
-	return fmt.Sprintf("%d pages, %d gaps (%d of unknown extent), %d deletions, %d backups, %d leases, %d dead letters and %d refused jobs were checked",
-		c.pages.Load(), c.gaps.Load(), c.unknownGaps.Load(), c.deletions.Load(), c.backups.Load(), c.leases.Load(), c.deadLetters.Load(), c.refusals.Load())
+	return fmt.Sprintf("%d pages, %d gaps (%d of unknown extent), %d deletions, %d backups, %d leases, %d dead letters, %d refused jobs, "+
+		"%d published and %d canceled or replaced scheduled events were checked",
+		c.pages.Load(), c.gaps.Load(), c.unknownGaps.Load(), c.deletions.Load(), c.backups.Load(), c.leases.Load(), c.deadLetters.Load(), c.refusals.Load(),
+		c.scheduled.Load(), c.unscheduled.Load())
 }
 
 // Witness is the running clients.
@@ -69,23 +76,30 @@ type Witness struct {
 	subscribers []*subscriber
 	consumers   []*consumer
 	holders     []*Holder
+	schedule    *schedule
 
 	running context.Context
 	stop    context.CancelFunc
 	clients sync.WaitGroup
 }
 
-// Start starts the clients on a healthy cluster.
-func Start(o Options) *Witness {
+func newWitness(o Options) *Witness {
 	w := &Witness{options: o, liveness: oracle.Liveness{Patience: o.Patience}}
 	w.http = &http.Client{Transport: &http.Transport{DialContext: o.Dial, MaxIdleConnsPerHost: 8, DisableCompression: true}}
 	w.running, w.stop = context.WithCancel(context.Background())
+	return w
+}
+
+// Start starts the clients on a healthy cluster.
+func Start(o Options) *Witness {
+	w := newWitness(o)
 	w.insist(w.chance(0), http.MethodPut, "/v1/policies/"+keptPattern, `{"max_events":1000000}`)
 	if o.Snapshot != nil {
 		w.createAndDelete(w.chance(0), "witness.gone.first", o.Snapshot)
 	}
 	w.startHolders()
 	w.startConsumers()
+	w.startSchedule()
 	clients := []func(*rand.Rand){w.publish, w.operate, w.audit, w.listen}
 	for _, s := range []*subscriber{{pages: 20, pauses: 1}, {pages: 10, pauses: 2}, {pauses: 4}} {
 		s.witness = w
@@ -114,11 +128,12 @@ func (w *Witness) interrupt() {
 }
 
 // Finish stops the clients. The cluster is healthy again, so each subscriber, webhook and consumer must then be able to
-// catch up.
+// catch up, and each scheduled event must be published.
 func (w *Witness) Finish() {
 	w.interrupt()
 	w.running, w.stop = context.WithTimeout(context.Background(), w.options.Patience)
 	defer w.Stop()
+	w.clients.Go(w.schedule.finish)
 	for i, c := range w.consumers {
 		w.clients.Go(func() { c.drain(w.chance(i)) })
 	}
@@ -180,7 +195,12 @@ func (r response) ok() bool {
 	return r.status >= 200 && r.status < 300 && r.status != http.StatusMultiStatus
 }
 
-func (w *Witness) send(node int, key, method, path, body string) (r response) {
+func (w *Witness) send(node int, key, method, path, body string) response {
+	return w.sendWithID(node, key, method, path, body, "")
+}
+
+// sendWithID sends id as the Idempotency-Key, unless it is empty.
+func (w *Witness) sendWithID(node int, key, method, path, body, id string) (r response) {
 	r.node, _ = w.options.Node(node)
 	ctx, cancel := context.WithTimeout(w.running, requestTimeout)
 	defer cancel()
@@ -189,6 +209,9 @@ func (w *Witness) send(node int, key, method, path, body string) (r response) {
 		return r
 	}
 	req.Header = http.Header{"Authorization": {"Bearer " + key}, "Accept": {"application/x-ndjson"}, "Content-Type": {"application/json"}}
+	if id != "" {
+		req.Header.Set("Idempotency-Key", id)
+	}
 	began := time.Now()
 	resp, err := w.http.Do(req)
 	_, running := w.options.Node(node)

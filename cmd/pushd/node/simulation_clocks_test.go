@@ -21,7 +21,8 @@ const (
 
 // TestClustersSurviveWrongClocks plays random histories in which nodes start in any order while one clock is slow or
 // fast, mostly after a stop of all nodes. No event may expire before its max_age, no lease may end early, and a
-// subscriber without hist may get no history. PUSHD_SEED is the first history, and a third of PUSHD_SEEDS are played.
+// subscriber without hist may get no history. Scheduled events must be published once, and not early.
+// PUSHD_SEED is the first history, and a third of PUSHD_SEEDS are played.
 func TestClustersSurviveWrongClocks(t *testing.T) {
 	first := number("PUSHD_SEED", 1)
 	for seed := first; seed < first+(number("PUSHD_SEEDS", 12)+2)/3; seed++ {
@@ -32,7 +33,7 @@ func TestClustersSurviveWrongClocks(t *testing.T) {
 				s := newSim(t, uint64(seed), dir)
 				defer s.end()
 				s.partitions = 1
-				playClocks(s)
+				playClocks(s, uint64(seed))
 			})
 		})
 	}
@@ -53,13 +54,17 @@ type clockHistory struct {
 
 func pick[T any](s *sim, list ...T) T { return list[s.chance.IntN(len(list))] }
 
-func playClocks(s *sim) {
+func playClocks(s *sim, seed uint64) {
 	h := &clockHistory{sim: s, api: s.clockClient(), sent: map[string]time.Time{}, acked: map[string]time.Time{}, leased: map[string]time.Time{}, cursors: map[string]time.Time{}}
 	right := pick(s, 0, 3*time.Hour, -3*time.Hour) // of the other clocks, so that a date from time.Now is wrong
 	s.setClocks(right, right, right)
 	s.found()
 	h.api.must(0, http.MethodPut, "/v1/policies/timed", `{"max_age":"`+clockAge.String()+`"}`)
 	h.api.must(0, http.MethodPut, "/v1/consumers/jobs", `{"topics":["jobs"],"lease":"`+clockAge.String()+`"}`)
+	o := s.witnessOptions(seed, &witness.Counts{})
+	o.Pause, o.Patience, o.Ahead = 2*time.Second, 3*clock.AgreementWait, right
+	schedulers := witness.StartSchedulers(o)
+	defer schedulers.Stop()
 	h.use(0)
 	time.Sleep(time.Second)
 
@@ -91,6 +96,7 @@ func playClocks(s *sim) {
 	h.check()
 	time.Sleep(75 * time.Second) // a large correction would have applied
 	h.check()
+	schedulers.Finish()
 }
 
 // setClocks sets how far each machine's wall clock is ahead.

@@ -35,12 +35,18 @@ func (s *sim) startWitness(seed uint64, counts *witness.Counts) {
 	if err != nil {
 		s.Fatal(err)
 	}
-	s.witness = witness.Start(witness.Options{
-		Nodes: simMachines, Seed: seed, Pause: 500 * time.Millisecond, Patience: 30 * time.Second, Wrong: s.wrong, Counts: counts, Snapshot: snapshot,
-		Endpoint: endpoint, Long: seed > ciSeeds, Bursts: seed > ciSeeds && seed%7 == 0 || number("PUSHD_BURSTS", 0) == 1,
+	o := s.witnessOptions(seed, counts)
+	o.Snapshot, o.Endpoint = snapshot, endpoint
+	o.Long, o.Bursts = seed > ciSeeds, seed > ciSeeds && seed%7 == 0 || number("PUSHD_BURSTS", 0) == 1
+	s.witness = witness.Start(o)
+}
+
+func (s *sim) witnessOptions(seed uint64, counts *witness.Counts) witness.Options {
+	return witness.Options{
+		Nodes: simMachines, Seed: seed, Pause: 500 * time.Millisecond, Patience: 30 * time.Second, Wrong: s.wrong, Counts: counts,
 		Node: func(i int) (string, bool) { return "http://" + host(i) + ":7340", s.node(i) != nil },
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) { return s.net.Dial(ctx, witnessHost, addr) },
-	})
+	}
 }
 
 func (s *sim) snapshotGroups() {
