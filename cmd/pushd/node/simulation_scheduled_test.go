@@ -14,7 +14,7 @@ import (
 
 // scheduleFaults are those that the random histories have seldom or never.
 var scheduleFaults = map[string]func(*sim){
-	// A cancel is then often in the log, but not applied yet, when the leader proposes to publish its event.
+	// A cancel is then often in the log, but not applied yet, when the leader finds that its event is due.
 	"a slow network": func(s *sim) {
 		for i := range simFounders {
 			s.net.Degrade(host(i), 0, 40*time.Millisecond)

@@ -100,6 +100,26 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"a full topic accepts events", "broker/internal/replica/backlog.go",
 		"if room == nil || e.End ||", "if true || e.End ||", "of the full topic",
 	},
+	{
+		"split: a child loses its scheduled events", "broker/internal/replica/split_apply.go",
+		"p.pending.Keep(shard.Owns)", "p.pending.Keep(func(topic string) bool { return p.id == 0 && shard.Owns(topic) })", "never published",
+	},
+	{
+		"a retry stores a scheduled event again", "broker/internal/replica/scheduled.go",
+		"p.dedupe.Find(id); ok {", "p.dedupe.Find(id); false && ok {", "was published again",
+	},
+	{
+		"a scheduled event that is due survives its cancel", "broker/internal/replica/scheduled.go",
+		"p.pending.Remove(old)", "if old.Due > now { p.pending.Remove(old) }", "canceled or replaced it",
+	},
+	{
+		"a replaced scheduled event stays due", "broker/internal/scheduled/set.go",
+		"s.byDue.Delete(old)", "", "canceled or replaced it",
+	},
+	{
+		"a scheduled event is published with an earlier one", "broker/internal/scheduled/set.go",
+		"if item.Due > now ||", "if item.Due > now+int64(100*time.Millisecond) ||", "before it was due",
+	},
 }
 
 const (
