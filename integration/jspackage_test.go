@@ -25,46 +25,7 @@ func TestTheNpmPackageWorks(t *testing.T) {
 	notShort(t)
 	t.Parallel()
 	project := npmProject(t)
-	writeFile(t, filepath.Join(project, "use.mts"), `import { Client, Members, type Published, type PublishOptions, type PushdEvent, type ScheduleOptions } from "@pushd/client";
-import { LiveState, preload } from "@pushd/client/live-state";
-import { disablePush, enablePush } from "@pushd/client/push";
-import "@pushd/client/push-worker";
-import { createResumableStreamContext, createToken } from "@pushd/client/server";
-const client = new Client({ url: "http://127.0.0.1:7340" });
-const room: Members = new Members();
-const sub = client.subscribe("a", { onEvent: (e: PushdEvent) => e.topic.length, onPresence: (change) => room.take(change) });
-const offset: number | undefined = (await client.publish("a", { b: 1 })).offset;
-const ordinary: Published[] = [await client.publish("a", 1, {} as any), await client.publish("a", 1, {} as PublishOptions), await ({} as ReturnType<Client["publish"]>)];
-for (const result of await client.publishBatch([{ topic: "a" }])) if (!("error" in result)) ordinary.push(result);
-const mock: Pick<Client, "publish" | "publishBatch"> = { publish: async (topic, data, options) => ({ ...ordinary[0], topic }), publishBatch: async (events) => events.map(() => ordinary[0]) };
-class Logging extends Client { publish(topic: string, data: any, options?: PublishOptions) { return super.publish(topic, data, options); } }
-const pending: boolean = await client.cancelScheduled("a", (await client.publish("a", 1, { delay: 5, type: "t" })).schedule_key);
-for (const result of await client.publishBatch([{ topic: "a", delay: "1h" }])) if ("due" in result) result.due.length;
-// @ts-expect-error: a scheduled event has no offset
-(await client.publish("a", 1, { publishAt: new Date(), scheduleKey: "k" })).offset;
-// @ts-expect-error: nor has one that may be scheduled
-(await client.publish("a", 1, {} as ScheduleOptions)).offset;
-// @ts-expect-error: an end cannot be scheduled
-await client.end("a", 1, { delay: 5 });
-// @ts-expect-error: there is no such transport
-client.subscribe("a", { via: "pigeon" });
-for await (const event of sub) console.log(event.id.length, event.data.anything, offset);
-// @ts-expect-error: the payload has no such field
-client.subscribe<{ n: number }>("a", { onEvent: (e) => e.data.m });
-// @ts-expect-error: nor has it in a loop
-for await (const event of client.subscribe<{ n: number }>("a")) console.log(event.data.m);
-// @ts-expect-error: nor in a page
-(await client.history<{ n: number }>("a")).events[0].data.m;
-// @ts-expect-error: nor for a worker
-await client.consume<{ n: number }>("a", (e, { signal }) => signal.aborted || e.attempt + e.data.m, { concurrency: 2 }).close();
-const device: string = (await enablePush(client, ["a"], await navigator.serviceWorker.ready))[0].id;
-// @ts-expect-error: the registration must be awaited
-await disablePush(client, navigator.serviceWorker.ready);
-const token: string = createToken({ secret: "s", sub: "ann", cap: ["a=sub"] });
-const resumed: ReadableStream<string> | null | undefined = await createResumableStreamContext({ client }).resumeExistingStream(token);
-const count: number | undefined = new LiveState(client, "a", { load: async () => 1, reduce: (n) => n + 1 }).snapshot.state;
-const name: string | undefined = new LiveState(client, "a", { initial: await preload(client, "a", async () => "a"), load: () => "b", reduce: (s) => s }).snapshot.state;
-`)
+	writeFile(t, filepath.Join(project, "use.mts"), typedUsage)
 	must(t, project, bin("tsc"), "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext", "--lib", "es2022,dom", "--types", "", "use.mts")
 	writeFile(t, filepath.Join(project, "use.mjs"), `import { Client } from "@pushd/client"; const client = new Client({ url: "http://a" });
 await client.consume("a", () => {}).close();
@@ -191,3 +152,45 @@ func TestCommittedTypeDeclarationsMatchTheClient(t *testing.T) {
 		t.Errorf("protocol/js/types is stale; run `npm ci && npm run types` in protocol/js: %v\n%s", err, out)
 	}
 }
+
+// typedUsage is a TypeScript program that must compile against the package.
+const typedUsage = `import { Client, Members, type Published, type PublishOptions, type PushdEvent, type ScheduleOptions } from "@pushd/client";
+import { LiveState, preload } from "@pushd/client/live-state";
+import { disablePush, enablePush } from "@pushd/client/push";
+import "@pushd/client/push-worker";
+import { createResumableStreamContext, createToken } from "@pushd/client/server";
+const client = new Client({ url: "http://127.0.0.1:7340" });
+const room: Members = new Members();
+const sub = client.subscribe("a", { onEvent: (e: PushdEvent) => e.topic.length, onPresence: (change) => room.take(change) });
+const offset: number | undefined = (await client.publish("a", { b: 1 })).offset;
+const ordinary: Published[] = [await client.publish("a", 1, {} as any), await client.publish("a", 1, {} as PublishOptions), await ({} as ReturnType<Client["publish"]>)];
+for (const result of await client.publishBatch([{ topic: "a" }])) if (!("error" in result)) ordinary.push(result);
+const mock: Pick<Client, "publish" | "publishBatch"> = { publish: async (topic, data, options) => ({ ...ordinary[0], topic }), publishBatch: async (events) => events.map(() => ordinary[0]) };
+class Logging extends Client { publish(topic: string, data: any, options?: PublishOptions) { return super.publish(topic, data, options); } }
+const pending: boolean = await client.cancelScheduled("a", (await client.publish("a", 1, { delay: 5, type: "t" })).schedule_key);
+for (const result of await client.publishBatch([{ topic: "a", delay: "1h" }])) if ("due" in result) result.due.length;
+// @ts-expect-error: a scheduled event has no offset
+(await client.publish("a", 1, { publishAt: new Date(), scheduleKey: "k" })).offset;
+// @ts-expect-error: nor has one that may be scheduled
+(await client.publish("a", 1, {} as ScheduleOptions)).offset;
+// @ts-expect-error: an end cannot be scheduled
+await client.end("a", 1, { delay: 5 });
+// @ts-expect-error: there is no such transport
+client.subscribe("a", { via: "pigeon" });
+for await (const event of sub) console.log(event.id.length, event.data.anything, offset);
+// @ts-expect-error: the payload has no such field
+client.subscribe<{ n: number }>("a", { onEvent: (e) => e.data.m });
+// @ts-expect-error: nor has it in a loop
+for await (const event of client.subscribe<{ n: number }>("a")) console.log(event.data.m);
+// @ts-expect-error: nor in a page
+(await client.history<{ n: number }>("a")).events[0].data.m;
+// @ts-expect-error: nor for a worker
+await client.consume<{ n: number }>("a", (e, { signal }) => signal.aborted || e.attempt + e.data.m, { concurrency: 2 }).close();
+const device: string = (await enablePush(client, ["a"], await navigator.serviceWorker.ready))[0].id;
+// @ts-expect-error: the registration must be awaited
+await disablePush(client, navigator.serviceWorker.ready);
+const token: string = createToken({ secret: "s", sub: "ann", cap: ["a=sub"] });
+const resumed: ReadableStream<string> | null | undefined = await createResumableStreamContext({ client }).resumeExistingStream(token);
+const count: number | undefined = new LiveState(client, "a", { load: async () => 1, reduce: (n) => n + 1 }).snapshot.state;
+const name: string | undefined = new LiveState(client, "a", { initial: await preload(client, "a", async () => "a"), load: () => "b", reduce: (s) => s }).snapshot.state;
+`
