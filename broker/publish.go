@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -168,7 +169,7 @@ func (b *Broker) prepare(p *pending, publish *protocol.Publish) (r Result, answe
 		return Result{Index: p.index, Err: err}, true
 	}
 	if p.IsRepeatable() && publish.Ack != protocol.AckNone {
-		p.Event.Offset = 1 + uint64(rand.Uint32())
+		p.Event.Offset = cmp.Or(p.request.number, 1+uint64(rand.Uint32()))
 	}
 	if !p.Named && (publish.Ack == protocol.AckNone || !p.request.makesIDs) {
 		id, err := uuid.NewV7()

@@ -53,7 +53,8 @@ type request struct {
 	makesIDs    bool // replicas make the ids that events lack
 	isUnordered bool // its events are of different callers: one that fails does not stop the others
 
-	steps []scheduled.Step // of a cancel or restore, one for each event; nil for publishes
+	steps  []scheduled.Step // of a cancel or restore, one for each event; nil for publishes
+	number uint64           // identifies its proposals, see [command.Proposal]; 0: each gets a random one
 
 	hasFailed atomic.Bool // failed is not empty
 	mu        sync.Mutex  // guards failed

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/google/uuid"
 
 	"github.com/pushd/pushd/broker/internal/replica"
@@ -36,14 +37,19 @@ func (s Scheduler) Cancel(ctx context.Context, topic, key, requestID string) (wa
 }
 
 // Restore schedules the events of a backup in the given order, regardless of limits. It skips an event if its topic has
-// ended, or if another event is pending under its key.
-func (s Scheduler) Restore(ctx context.Context, events []protocol.ScheduledEvent) (stored int, err error) {
+// ended, or if another event is pending under its key. A call that repeats a requestID stores no event twice, even if
+// it has been published meanwhile; "" makes the call unique.
+func (s Scheduler) Restore(ctx context.Context, events []protocol.ScheduledEvent, requestID string) (stored int, err error) {
 	list, steps := make([]protocol.Publish, len(events)), make([]scheduled.Step, len(events))
 	for i, e := range events {
 		list[i].Event = e.Event
 		steps[i] = scheduled.Step{Action: scheduled.Restore, Key: e.Key, Time: dueTime(e.Due)}
 	}
-	for _, r := range s.b.collect(ctx, list, &request{steps: steps, isUnordered: true}) {
+	restore := &request{steps: steps, isUnordered: true}
+	if requestID != "" {
+		restore.number = xxhash.Sum64String(requestID)
+	}
+	for _, r := range s.b.collect(ctx, list, restore) {
 		if r.Err == nil {
 			stored++
 		} else if code := protocol.CodeOf(r.Err); code != protocol.TopicEnded && code != protocol.Conflict {

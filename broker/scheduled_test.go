@@ -109,7 +109,7 @@ func TestAFullSetRefusesNewEventsButNotThoseOfABackup(t *testing.T) {
 	}
 	f.publish("b", "immediate")
 	s := SchedulerOf(f.Broker)
-	if n, err := s.Restore(t.Context(), []protocol.ScheduledEvent{{Event: protocol.Event{Topic: "c"}, Key: "k", Due: last.Due}}); n != 1 || err != nil {
+	if n, err := s.Restore(t.Context(), []protocol.ScheduledEvent{{Event: protocol.Event{Topic: "c"}, Key: "k", Due: last.Due}}, ""); n != 1 || err != nil {
 		t.Errorf("restore: got %d, %v, want 1", n, err)
 	}
 	if was, err := s.Cancel(t.Context(), "a", last.ScheduleKey, ""); !was || err != nil {
@@ -135,7 +135,7 @@ func TestARestoreKeepsNewerPendingEventsAndCanBeRepeated(t *testing.T) {
 			if deletes {
 				f.check(f.DeleteTopic(t.Context(), "deleted"))
 			}
-			if n, err := SchedulerOf(f.Broker).Restore(t.Context(), saved); n != 2 || err != nil {
+			if n, err := SchedulerOf(f.Broker).Restore(t.Context(), saved, ""); n != 2 || err != nil {
 				t.Errorf("got %d, %v, want 2", n, err)
 			}
 		}
@@ -143,6 +143,20 @@ func TestARestoreKeepsNewerPendingEventsAndCanBeRepeated(t *testing.T) {
 		f.wantPayloads(t, "deleted", "saved", "saved")
 		f.wantPayloads(t, "ended", "end")
 		f.wantPayloads(t, "replaced", "newer")
+	})
+}
+
+func TestARetriedRestorePublishesAnOverdueEventOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		saved := []protocol.ScheduledEvent{{Event: delayed("a", "", "x").Event, Key: "k", Due: time.Now()}}
+		for range 2 {
+			if n, err := SchedulerOf(f.Broker).Restore(t.Context(), saved, "request"); n != 1 || err != nil {
+				t.Errorf("got %d, %v, want 1", n, err)
+			}
+			time.Sleep(time.Second)
+		}
+		f.wantPayloads(t, "a", "x")
 	})
 }
 

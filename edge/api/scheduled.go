@@ -18,7 +18,8 @@ type Scheduler interface {
 	Cancel(ctx context.Context, topic, key, requestID string) (wasPending bool, err error)
 	List(ctx context.Context, q protocol.ScheduledQuery) (protocol.ScheduledPage, error)
 	// Restore schedules the events of a backup in their order, unless the topic has ended or the key is taken.
-	Restore(ctx context.Context, events []protocol.ScheduledEvent) (stored int, err error)
+	// requestID is as for Cancel.
+	Restore(ctx context.Context, events []protocol.ScheduledEvent, requestID string) (stored int, err error)
 }
 
 type scheduledAPI struct{ Scheduler }
@@ -134,7 +135,7 @@ func (a scheduledAPI) restore(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	stored, err := a.Restore(r.Context(), events)
+	stored, err := a.Restore(r.Context(), events, r.Header.Get("Idempotency-Key"))
 	return WriteAnswer(w, map[string]int{"stored": stored}, err)
 }
 

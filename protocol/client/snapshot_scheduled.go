@@ -84,6 +84,6 @@ func scheduledRestoreRequest(events []*protocol.ScheduledEvent) (r request, n in
 		}
 		body = longer
 	}
-	header := http.Header{"Content-Type": {"application/json"}}
+	header := http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {newID()}}
 	return request{method: http.MethodPost, path: scheduledRestorePath, header: header, body: append(body, "]}"...)}, n
 }

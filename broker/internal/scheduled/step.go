@@ -34,7 +34,7 @@ func (s *Step) Due(now int64) int64 {
 }
 
 // RequestID returns the text by which a repeated step is recognized in its topic. It begins with a byte that no id of an
-// immediate publish has. e is the proposal's event, whose offset is the random number of the request.
+// immediate publish has. e is the proposal's event, whose offset is the number of the request.
 func (s *Step) RequestID(e *protocol.Event) string {
 	switch s.Action {
 	case Cancel:
