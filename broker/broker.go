@@ -65,6 +65,8 @@ type Options struct {
 	TailBytes int          // newest events kept in memory for each partition; 0 means 4 MiB
 	// Now is the clock that stamps events and decides when they expire; nil means time.Now. It should not jump.
 	Now func() time.Time
+	// Provisional reports whether Now may still come from one wrong clock. Scheduled events wait meanwhile; nil means never.
+	Provisional func() bool
 	// ScrubRate is how many bytes per second are read to find damaged segments; 0 means 1 MiB, a negative value turns
 	// scrubbing off.
 	ScrubRate int

@@ -66,7 +66,13 @@ const testCluster = "c1"
 
 func newFixture(t testing.TB, partitions int, policies ...protocol.Policy) *fixture {
 	t.Helper()
-	b := New(Options{Self: "self", Dir: t.TempDir()})
+	return newFixtureWith(t, Options{}, partitions, policies...)
+}
+
+func newFixtureWith(t testing.TB, o Options, partitions int, policies ...protocol.Policy) *fixture {
+	t.Helper()
+	o.Self, o.Dir = "self", t.TempDir()
+	b := New(o)
 	f := &fixture{Broker: b, t: t}
 	c := &catalog.Catalog{ClusterID: testCluster, Policies: policies}
 	for id := range partitions {

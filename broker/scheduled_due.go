@@ -6,6 +6,9 @@ import "github.com/pushd/pushd/broker/command"
 // its own goroutine, so that retention never delays it.
 func (b *Broker) watchDue() {
 	for Pause(b.running, untilTrim()) {
+		if b.options.Provisional != nil && b.options.Provisional() {
+			continue // an early publication cannot be undone
+		}
 		for _, p := range b.replicas() {
 			here := b.batcherOf(p.ID())
 			if here != nil && p.PendingStats(b.options.Now()).HasDue && here.publishingDue.CompareAndSwap(false, true) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,6 +92,22 @@ func TestOverdueEventsArePublishedInOrderOnceThereIsALeader(t *testing.T) {
 		f.logs[0].down.Store(false)
 		time.Sleep(2 * trimPeriod)
 		f.wantPayloads(t, "a", want...)
+	})
+}
+
+func TestDueEventsWaitWhileTheTimeIsProvisional(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var provisional atomic.Bool
+		f := newFixtureWith(t, Options{Provisional: provisional.Load}, 1)
+		provisional.Store(true)
+		f.schedule("a", "", "x")
+		time.Sleep(2 * time.Minute)
+		if got := len(f.pendingEvents(t.Context())); got != 1 {
+			t.Errorf("got %d pending events, want 1", got)
+		}
+		provisional.Store(false)
+		time.Sleep(time.Second)
+		f.wantPayloads(t, "a", "x")
 	})
 }
 
