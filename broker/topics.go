@@ -218,7 +218,7 @@ func (b *Broker) DeleteTopic(ctx context.Context, topic string) error {
 		return send()
 	}
 	onlyPending := false
-	if before == 0 {
+	if before == 0 && !protocol.IsSystemTopic(topic) {
 		onlyPending, _ = SchedulerOf(b).hasPending(ctx, topic) // if this fails, a repeated deletion reports no_such_topic
 	}
 	return internode.Resolve(ctx, send, func() (bool, error) {
