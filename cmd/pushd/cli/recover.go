@@ -204,6 +204,7 @@ func explainPlan(talk io.Writer, plan *recovery.Plan, done bool) {
 	line("Unacknowledged events may be present. Subscribers receive a gap at the point of recovery.")
 	line("Recent revocations, policy changes, topic deletions and ends, and webhook changes can be missing too: revoked")
 	line("tokens work again and deleted topics return. Repeat those changes before clients reconnect.")
+	line("A scheduled event can be published again, or despite a cancel.")
 	if len(plan.Lost) > 0 {
 		line("All events of %d partitions are gone: %v", len(plan.Lost), plan.Lost)
 	}
