@@ -64,7 +64,7 @@ for (const [way, publish] of Object.entries(ways)) {
 
   test(`${way}: a node that ignores the delay is an error`, async () => {
     const old = new Client({ url, fetch: (target, init) => fetch(target.replace("&delay=1h", ""), { ...init, body: init.body.replaceAll(',"delay":"1h"', "") }) });
-    await assert.rejects(publish(old, "old." + way, 1, { delay: "1h" }), { code: "upgrade_pending", message: /published this one immediately/ });
+    await assert.rejects(publish(old, "old." + way, 1, { delay: "1h" }), { code: "published_early", message: /published this one immediately/ });
     assert.deepEqual(await stored("old." + way), [1]);
   });
 }

@@ -112,7 +112,7 @@ def read_published(result: Any) -> Published:
 def read_scheduled(result: Any) -> Scheduled:
     if "due" not in result and "offset" in result:
         detail = "the node cannot schedule events, and has published this one immediately; upgrade all nodes"
-        raise Error("upgrade_pending", detail, 409)
+        raise Error("published_early", detail, 409)
     fields = {name: result[name] for name in ("topic", "id", "schedule_key", "replaced", "duplicate")}
     return Scheduled(due=_parse_time(result["due"]), **fields)
 

@@ -38,7 +38,7 @@ class Scheduling(Case):
 
     def test_a_node_that_publishes_immediately_is_a_permanent_error(self):
         node = self.node(PUBLISHED)
-        error = self.assert_fails("upgrade_pending", pushd.Client(node.url).publish, "a", "", delay=60)
+        error = self.assert_fails("published_early", pushd.Client(node.url).publish, "a", "", delay=60)
         self.assertEqual((error.temporary, len(node.seen)), (False, 1))
 
 
