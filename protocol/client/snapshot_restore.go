@@ -44,7 +44,8 @@ type RestoreReport struct {
 // already has get the restored events as new ones. If r allows random access, [Admin.CheckRestore] runs first.
 //
 // Pending events are held in memory and scheduled last, once everything else is restored, so that no consumer or
-// webhook misses an overdue one. They replace none that the cluster has.
+// webhook misses an overdue one. They replace none that the cluster has. Those that the snapshot also has as stored
+// events are omitted.
 func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (RestoreReport, error) {
 	r, err := a.prepareRestore(ctx, r, o)
 	if err != nil {
@@ -58,12 +59,13 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Res
 	if err = s.restoreConsumers(ctx); !o.NoWebhooks {
 		err = errors.Join(err, s.restoreWebhooks(ctx))
 	}
+	pending := s.schedule.Pending()
 	if err == nil {
-		err = s.restoreScheduled(ctx)
+		err = s.restoreScheduled(ctx, pending)
 	}
-	s.report.ScheduledLeft = len(s.scheduled) - s.report.Scheduled - s.report.ScheduledSkipped
+	s.report.ScheduledLeft = len(pending) - s.report.Scheduled - s.report.ScheduledSkipped
 	if left := s.report.ScheduledLeft; left > 0 {
-		err = fmt.Errorf("%w\n%d of %d pending events remain to be restored", err, left, len(s.scheduled))
+		err = fmt.Errorf("%w\n%d of %d pending events remain to be restored", err, left, len(pending))
 	}
 	return s.report, err
 }
@@ -77,7 +79,7 @@ type restorer struct {
 	revocations []protocol.Revocation // not sent yet
 	webhooks    []*protocol.WebhookBackup
 	consumers   []*protocol.ConsumerBackup
-	scheduled   []*protocol.ScheduledEvent
+	schedule    wire.SnapshotSchedule
 	ownsState   map[string]bool // by state topic, once known: the cluster has its own
 
 	// For a restore of some topics.
@@ -86,6 +88,9 @@ type restorer struct {
 }
 
 func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
+	if p.Event != nil {
+		s.schedule.Add(p)
+	}
 	if s.options.ScheduledOnly && p.Scheduled == nil {
 		return nil
 	}

@@ -2,11 +2,9 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -52,16 +50,13 @@ func (b *backup) saveScheduled(ctx context.Context) error {
 // addScheduled keeps a pending event until everything else is restored.
 func (s *restorer) addScheduled(e *protocol.ScheduledEvent) {
 	e.Event.Data = bytes.Clone(e.Event.Data)
-	s.scheduled = append(s.scheduled, e)
+	s.schedule.Add(wire.SnapshotPart{Scheduled: e})
 }
 
 // restoreScheduled schedules the pending events in the order of their publication, since overdue ones are published
 // while later ones are still being sent.
-func (s *restorer) restoreScheduled(ctx context.Context) error {
-	slices.SortStableFunc(s.scheduled, func(a, b *protocol.ScheduledEvent) int {
-		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.Seq, b.Seq))
-	})
-	for rest := s.scheduled; len(rest) > 0; {
+func (s *restorer) restoreScheduled(ctx context.Context, pending []*protocol.ScheduledEvent) error {
+	for rest := pending; len(rest) > 0; {
 		r, n := scheduledRestoreRequest(rest)
 		result, err := retryJSON[struct{ Stored int }](ctx, s.admin.client, r)
 		if err != nil {

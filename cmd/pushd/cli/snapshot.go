@@ -165,6 +165,9 @@ func restoreSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 	}
 	o := client.RestoreOptions{Topics: only, NoWebhooks: c.Bool("no-webhooks"), ScheduledOnly: survey.scheduledOnly}
 	if err := cl.Admin().CheckRestore(c.Context, io.NewSectionReader(f, 0, info.Size()), o); err != nil {
+		if survey.scheduled > 0 && protocol.CodeOf(err) == protocol.Conflict {
+			err = fmt.Errorf("%w\nif an earlier restore of this snapshot stopped at its pending events, keep the topic and add --scheduled-only", err)
+		}
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
 	if err := survey.announce(c); err != nil {
@@ -192,7 +195,7 @@ func printRestore(c *cli.Context, p *printer, result client.RestoreReport, err e
 		warnf(c, "%d events got a new time, because their partitions had newer entries or the cluster's clock is behind; restore into a new cluster to keep all times", result.Retimed)
 	}
 	if result.ScheduledLeft > 0 {
-		return fmt.Errorf("%w\nrun the same command again to resume; if it reports that a topic exists, add --scheduled-only", err)
+		return fmt.Errorf("%w\nrun the same command again to resume; if it fails again, add --scheduled-only", err)
 	}
 	if done := result.Restored + result.Known; err != nil && done > 0 {
 		return fmt.Errorf("%w\n%d events were restored; run the same command again to resume", err, done)
@@ -221,9 +224,6 @@ type topicOfSnapshot struct {
 type snapshotTopics map[string]*topicOfSnapshot
 
 func (s snapshotTopics) add(part wire.SnapshotPart) {
-	if part.Scheduled != nil {
-		s.named(part.Scheduled.Event.Topic).Scheduled++
-	}
 	if e := part.Event; e != nil {
 		t := s.named(e.Topic)
 		t.Events++
@@ -263,8 +263,6 @@ func (x *snapshotExtras) add(part wire.SnapshotPart) {
 		x.Revocations++
 	} else if part.Consumer != nil {
 		x.Consumers++
-	} else if part.Scheduled != nil {
-		x.Scheduled++
 	}
 }
 
@@ -280,6 +278,7 @@ func inspectSnapshot(c *cli.Context, p *printer) error {
 	defer source.close()
 	var extras snapshotExtras
 	var head wire.SnapshotHead
+	var schedule wire.SnapshotSchedule
 	topics := snapshotTopics{}
 	err = source.read(c, func(part wire.SnapshotPart) error {
 		extras.add(part)
@@ -287,10 +286,15 @@ func inspectSnapshot(c *cli.Context, p *printer) error {
 			head = *part.Head
 		}
 		topics.add(part)
+		schedule.Add(part)
 		return nil
 	})
 	if err != nil {
 		return err
+	}
+	for _, pending := range schedule.Pending() {
+		topics.named(pending.Event.Topic).Scheduled++
+		extras.Scheduled++
 	}
 	rows := make([]topicOfSnapshot, 0, len(topics))
 	for _, t := range topics {

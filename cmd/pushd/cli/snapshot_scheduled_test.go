@@ -15,16 +15,19 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// pendingBackup writes a backup that has only pending events.
-func pendingBackup(t *testing.T, events []protocol.ScheduledEvent) (path string) {
+// pendingBackup writes a backup that has pending events, and any stored ones.
+func pendingBackup(t *testing.T, events []protocol.ScheduledEvent, stored ...protocol.Event) (path string) {
 	t.Helper()
 	b, _ := wire.AppendSnapshotHead(nil, &wire.SnapshotHead{ClusterID: "c", Partitions: 8})
 	copy(b, wire.AppendSnapshotPreambleWithScheduled(nil))
 	for i := range events {
 		b = wire.AppendSnapshotScheduled(b, &events[i])
 	}
+	for i := range stored {
+		b = wire.AppendSnapshotEvent(b, &stored[i])
+	}
 	path = filepath.Join(t.TempDir(), "pending.snapshot")
-	if err := os.WriteFile(path, wire.AppendSnapshotEnd(b, 0), 0o600); err != nil {
+	if err := os.WriteFile(path, wire.AppendSnapshotEnd(b, uint64(len(stored))), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return path
@@ -118,9 +121,37 @@ func TestPendingEventsAloneAreRestoredIntoATopicThatExists(t *testing.T) {
 	mustPushd(t, "", "snapshot", "save", path)
 	mustPushd(t, "", "scheduled", "rm", "a", "k")
 	mustPushd(t, "", "topics", "rm", "b")
+	if code, _, talk := pushd("", "snapshot", "restore", path); code == exitOK || !strings.Contains(talk, "add --scheduled-only") {
+		t.Errorf("a topic that exists: got exit code %d and %q, want advice to add --scheduled-only", code, talk)
+	}
 	wantPrinted(t, "^RESTORED\n0\npushctl: restored 1 pending event\n$", "snapshot", "restore", path, "--scheduled-only")
 	wantPrinted(t, `\na +k `, "scheduled")
 	if code, _, talk := pushd("", "snapshot", "restore", path, "--scheduled-only", "--topic", "b"); code != exitNotFound {
 		t.Errorf("a topic without pending events: got exit code %d and %q, want %d", code, talk, exitNotFound)
+	}
+}
+
+func TestAnEventPublishedDuringABackupIsRestoredOnce(t *testing.T) {
+	due := time.Now().Add(-time.Minute)
+	event := func(id, data string) protocol.Event {
+		return protocol.Event{Topic: "t", ID: id, ContentType: "application/json", Data: []byte(data)}
+	}
+	stored := []protocol.Event{event("a", "[1,2]"), event("b", "1"), event("c", "1"), event("d", "1")}
+	for i := range stored {
+		stored[i].Offset, stored[i].Epoch, stored[i].Time = uint64(i+1), 1, due.UnixNano()
+	}
+	path := pendingBackup(t, []protocol.ScheduledEvent{
+		{Key: "published", Due: due, Event: event("a", "[1, 2]")},
+		{Key: "twin", Due: due, Event: event("a", "[1, 2]")},
+		{Key: "other-data", Due: due, Event: event("b", "2")},
+		{Key: "later", Due: due.Add(time.Hour), Event: event("c", "1")},
+		{Key: "other-id", Due: due, Event: event("e", "1")},
+	}, stored...)
+	wantPrinted(t, "contains 4 pending events", "snapshot", "inspect", path)
+	for _, flag := range []string{"--scheduled-only=false", "--scheduled-only"} {
+		t.Run(flag, func(t *testing.T) {
+			t.Setenv("PUSHD_SERVER", startNode(t))
+			wantPrinted(t, "publishes 3 overdue pending events.*restored 4 pending events", "snapshot", "restore", path, flag)
+		})
 	}
 }

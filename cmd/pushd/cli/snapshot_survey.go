@@ -26,6 +26,7 @@ type restoreSurvey struct {
 	ages    map[string]time.Duration // max_age, for each topic that is restored
 	expired uint64                   // events beyond it
 
+	schedule  wire.SnapshotSchedule
 	scheduled uint64 // pending events that are restored
 	overdue   uint64 // those that are due already
 }
@@ -41,17 +42,15 @@ func newRestoreSurvey(c *cli.Context, cl *client.Client, only []protocol.Selecto
 }
 
 func (s *restoreSurvey) add(part wire.SnapshotPart) error {
-	if s.scheduledOnly && part.Scheduled == nil {
+	s.schedule.Add(part)
+	if part.End != nil {
+		s.countPending()
+	}
+	if s.scheduledOnly {
 		return nil
 	}
 	if part.Head != nil && s.policies != nil {
 		s.addPolicies(part.Head.Policies)
-	}
-	if pending := part.Scheduled; pending != nil && s.selects(pending.Event.Topic) {
-		s.scheduled++
-		if pending.Due.Before(time.Now()) {
-			s.overdue++
-		}
 	}
 	e := part.Event
 	if e == nil || !s.selects(e.Topic) {
@@ -64,6 +63,18 @@ func (s *restoreSurvey) add(part wire.SnapshotPart) error {
 		s.expired++
 	}
 	return nil
+}
+
+func (s *restoreSurvey) countPending() {
+	for _, pending := range s.schedule.Pending() {
+		if !s.selects(pending.Event.Topic) {
+			continue
+		}
+		s.scheduled++
+		if pending.Due.Before(time.Now()) {
+			s.overdue++
+		}
+	}
 }
 
 func (s *restoreSurvey) selects(topic string) bool {
