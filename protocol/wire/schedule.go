@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
@@ -67,7 +68,7 @@ func (o scheduleOptions) parseTime(batch *protocol.Schedule) (*protocol.Schedule
 	case hasDelay:
 		return parseDelay(o.delay)
 	case hasAt:
-		at, err := input.Time(o.at)
+		at, err := ParsePublishAt(o.at)
 		if err != nil {
 			return nil, protocol.BadRequest.Errorf("publish_at: %v", err)
 		}
@@ -80,6 +81,21 @@ func (o scheduleOptions) parseTime(batch *protocol.Schedule) (*protocol.Schedule
 		return &protocol.Schedule{Delay: batch.Delay, At: batch.At}, nil
 	}
 	return nil, nil
+}
+
+// minUnixDue is in 1973. A smaller number was meant as a delay.
+const minUnixDue = 1e8
+
+// ParsePublishAt is [input.Time] for a due time. It refuses a small number other than 0, which would publish at once.
+func ParsePublishAt(text string) (time.Time, error) {
+	at, err := input.Time(text)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if number, err := strconv.ParseFloat(input.Trim(text), 64); err == nil && number != 0 && number < minUnixDue {
+		return time.Time{}, fmt.Errorf("%s is a Unix time in %d; for a time from now, use delay with a unit, such as 10m", protocol.Quote(text), at.UTC().Year())
+	}
+	return at, nil
 }
 
 func parseDelay(text string) (*protocol.Schedule, error) {

@@ -83,10 +83,12 @@ func (l loss) report(c *cli.Context) {
 	}
 }
 
-// risk describes the loss if it may include unfinished events, and returns "" otherwise.
+// risk describes the loss if it may include unfinished or pending events, and returns "" otherwise.
 func (l loss) risk() string {
 	whose := cmp.Or(l.behind.String(), "a consumer or webhook")
 	switch {
+	case !l.unfinished && l.Scheduled > 0:
+		return fmt.Sprintf("this cancels %s of %s", counted(l.Scheduled, "pending event"), l.first)
 	case !l.unfinished:
 		return ""
 	case l.err != nil:

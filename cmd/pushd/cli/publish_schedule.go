@@ -9,7 +9,7 @@ import (
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
-	"github.com/pushd/pushd/protocol/input"
+	"github.com/pushd/pushd/protocol/wire"
 )
 
 func schedules(c *cli.Context) bool { return c.IsSet("delay") || c.IsSet("publish-at") }
@@ -37,7 +37,7 @@ func readSchedule(c *cli.Context, event *client.Event) (err error) {
 	}
 	event.Delay, event.ScheduleKey = c.Duration("delay"), c.String("schedule-key")
 	if c.IsSet("publish-at") {
-		if event.PublishAt, err = input.Time(c.String("publish-at")); err != nil {
+		if event.PublishAt, err = wire.ParsePublishAt(c.String("publish-at")); err != nil {
 			return fmt.Errorf("--publish-at: %w", err)
 		}
 	}
