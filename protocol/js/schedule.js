@@ -6,14 +6,14 @@ import { TEXT, critical, kind, required } from "./arguments.js";
 
 /**
  * @typedef {object} ScheduleOptions
- * @property {number|string|null} [delay] publish after so many milliseconds, or after a duration such as "10m"; at most 366 days.
+ * @property {number|string|false|null} [delay] publish after so many milliseconds, or after a duration such as "10m"; at most 366 days.
  *   The number 0 without a scheduleKey is an ordinary publish
- * @property {Date|string|null} [publishAt] instead of delay: publish at this time. A string is ISO 8601, with a time zone
- * @property {string|number|null} [scheduleKey] names the pending event in its topic, and replaces the one with this key; the id by default
+ * @property {Date|string|false|null} [publishAt] instead of delay: publish at this time. A string is ISO 8601, with a time zone
+ * @property {string|number|false|null} [scheduleKey] names the pending event in its topic, and replaces the one with this key; the id by default
  */
 
 /**
- * @typedef {{delay?: null, publishAt?: null}} Immediate options that do not schedule
+ * @typedef {{delay?: false|null, publishAt?: false|null}} Immediate options that do not schedule
  * @typedef {ScheduleOptions & ({delay: number|string} | {publishAt: Date|string})} Deferred options that do
  */
 
@@ -36,11 +36,14 @@ const PUBLISH_AT = kind('a Date or a time such as "2030-01-31T09:00:00Z"', (valu
 const KEY = kind("a string that is not empty, or a number", (value, at, given) => String(TEXT(value, at, given)) || undefined);
 export const SCHEDULE_KEY = required(KEY);
 
+/** An option with further values that mean unset, as in later && 5000 or a database row. @param {Kind} read @param {unknown[]} unset @returns {Kind} */
+function unless(read, unset) { return critical((value, at, given) => (unset.includes(value) ? undefined : read(value, at, given))); }
+
 /** @type {Record<string, Kind>} */
 export const SCHEDULE = {
-  delay: critical((value, at, given) => (value === false ? undefined : DELAY(value, at, given))), // as in later && 5000
-  publishAt: critical(PUBLISH_AT),
-  scheduleKey: critical(KEY),
+  delay: unless(DELAY, [false, ""]),
+  publishAt: unless(PUBLISH_AT, [false, "", 0]),
+  scheduleKey: unless((value, at, given) => String(TEXT(value, at, given)), [false]),
 };
 
 /** Adds the rules between the options of SCHEDULE and others. @param {Kind} read the kind of an event's options @returns {Kind} */
@@ -54,10 +57,11 @@ export function schedulable(read) {
 
 /** @param {ScheduleOptions & {ack?: string, ifMatch?: number}} options */
 function scheduleConflict(options) {
-  const { delay, publishAt, ack, ifMatch } = options;
+  const { delay, publishAt, scheduleKey, ack, ifMatch } = options;
   if (!scheduleFields(options)) return undefined;
   if (delay === undefined && !publishAt) return "scheduleKey needs delay or publishAt";
-  if (delay !== undefined && publishAt) return "pass delay or publishAt, not both";
+  if (scheduleKey === "") return "scheduleKey must be a string that is not empty, or a number";
+  if (delay && publishAt) return "pass delay or publishAt, not both";
   if (ack === "none" || ifMatch !== undefined) return 'a scheduled event takes neither ack: "none" nor ifMatch';
   return undefined;
 }
@@ -69,7 +73,8 @@ function scheduleConflict(options) {
  */
 export function scheduleFields({ delay, publishAt, scheduleKey }) {
   if (!delay && !publishAt && !scheduleKey) return undefined;
-  return { delay: typeof delay === "number" ? delay + "ms" : delay, publish_at: publishAt, schedule_key: scheduleKey };
+  if (publishAt) return { publish_at: publishAt, schedule_key: scheduleKey };
+  return { delay: typeof delay === "number" ? delay + "ms" : delay, schedule_key: scheduleKey };
 }
 
 /**

@@ -45,13 +45,13 @@ for (const [way, publish] of Object.entries(ways)) {
 
   test(`${way}: a bad schedule sends nothing`, async () => {
     const refused = (options, message) => assert.rejects(publish(offline, "bad", 1, options), { name: "TypeError", message });
-    for (const delay of [NaN, -1, -0.1, Infinity, 1e21, Date.now(), true, "", " ", "-5s", "soon", new Date(), [], {}]) await refused({ delay }, /delay must be/);
-    for (const publishAt of [new Date(NaN), 0, Date.now(), "5000", "", "10m", true, false, {}]) await refused({ publishAt }, /publishAt must be/);
-    for (const scheduleKey of ["", NaN, false, {}]) await refused({ delay: 1, scheduleKey }, /scheduleKey must be/);
+    for (const delay of [NaN, -1, -0.1, Infinity, 1e21, Date.now(), true, " ", "-5s", "soon", new Date(), [], {}]) await refused({ delay }, /delay must be/);
+    for (const publishAt of [new Date(NaN), NaN, Date.now(), "5000", "10m", true, {}]) await refused({ publishAt }, /publishAt must be/);
+    for (const scheduleKey of ["", NaN, true, {}]) await refused({ delay: 1, scheduleKey }, /scheduleKey must be/);
     await refused({ publish_at: 5 }, /publishAt must be/);
     await refused({ publishIn: 5 }, /delay or publishAt/);
     await refused({ scheduleKey: "k" }, /needs delay or publishAt/);
-    await refused({ delay: 0, publishAt: new Date() }, /not both/);
+    await refused({ delay: 1, publishAt: new Date() }, /not both/);
     for (const options of [{ ack: "none" }, { ifMatch: 0 }]) await refused({ delay: 1, ...options }, /takes neither/);
   });
 
@@ -60,6 +60,14 @@ for (const [way, publish] of Object.entries(ways)) {
       const result = await publish(client, "now." + way, 1, { delay, publishAt: null, scheduleKey: null });
       assert.deepEqual([result.offset, result.due], [i + 1, delay === 0 ? result.time : undefined]);
     }
+  });
+
+  test(`${way}: an unset option is ignored`, async () => {
+    const unset = [{ publishAt: false }, { publishAt: "" }, { publish_at: 0 }, { scheduleKey: "" }, { scheduleKey: false }, { delay: "" }, { delay: 0, scheduleKey: "" }];
+    for (const [i, options] of unset.entries()) assert.equal((await publish(client, "unset." + way, 1, options)).offset, i + 1);
+    const publishAt = new Date(Date.now() + 86400000);
+    const { due } = await publish(client, "unset." + way, 1, { delay: 0, publishAt, scheduleKey: false });
+    assert.deepEqual(new Date(due), publishAt);
   });
 
   test(`${way}: a node that ignores the delay is an error`, async () => {

@@ -4,19 +4,19 @@ export type ScheduleOptions = {
      * publish after so many milliseconds, or after a duration such as "10m"; at most 366 days.
      * The number 0 without a scheduleKey is an ordinary publish
      */
-    delay?: number | string | null;
+    delay?: number | string | false | null;
     /**
      * instead of delay: publish at this time. A string is ISO 8601, with a time zone
      */
-    publishAt?: Date | string | null;
+    publishAt?: Date | string | false | null;
     /**
      * names the pending event in its topic, and replaces the one with this key; the id by default
      */
-    scheduleKey?: string | number | null;
+    scheduleKey?: string | number | false | null;
 };
 export type Immediate = {
-    delay?: null;
-    publishAt?: null;
+    delay?: false | null;
+    publishAt?: false | null;
 };
 export type Deferred = ScheduleOptions & ({
     delay: number | string;
