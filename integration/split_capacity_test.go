@@ -26,7 +26,7 @@ const (
 // -run SplitDoubles/1024MiB selects one size.
 func TestASplitDoublesAClustersCapacity(t *testing.T) {
 	if !longChaos() {
-		t.Skip("stores 1 GiB on each of three nodes; make chaos runs it")
+		t.Skip("stores 1 GiB on each of three nodes; make chaos LONG=1 runs it, and make chaos only with 100 MiB")
 	}
 	for _, mib := range []int{100, 1024} {
 		t.Run(fmt.Sprint(mib, "MiB"), func(t *testing.T) { doubleCapacity(t, mib<<20/historyPayload) })

@@ -9,7 +9,7 @@ import (
 
 func TestTheDataOfEveryReleaseSplitsWhole(t *testing.T) {
 	if !longChaos() {
-		t.Skip("make chaos runs it; other tests split the data of two releases")
+		t.Skip("make chaos LONG=1 runs it; other tests split the data of two releases")
 	}
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
