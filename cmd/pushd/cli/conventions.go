@@ -47,9 +47,9 @@ func addSpellings(c *cli.Command) {
 	for short, long := range longVerbs {
 		switch c.Name {
 		case short:
-			c.Aliases = []string{long}
+			c.Aliases = append(c.Aliases, long)
 		case long:
-			c.Aliases = []string{short}
+			c.Aliases = append(c.Aliases, short)
 		}
 	}
 }

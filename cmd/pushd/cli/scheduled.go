@@ -15,7 +15,7 @@ import (
 
 func scheduledCommand() *cli.Command {
 	c := listNoun("scheduled", "list the events that are scheduled and not published yet", scheduledFlags, withClient(1, listScheduled), &cli.Command{
-		Name: "rm", Usage: "cancel a pending event", ArgsUsage: "TOPIC KEY",
+		Name: "rm", Aliases: []string{"cancel"}, Usage: "cancel a pending event", ArgsUsage: "TOPIC KEY",
 		Description: "Exits with 4 if no event is pending under the key, for example because it has been published.",
 		Flags:       clientFlags(), Action: withClient(2, cancelScheduled),
 	})
