@@ -107,6 +107,16 @@ func (w *Witness) Visit(node int) {
 	w.clients.Go(func() { w.auditLast(node) })
 }
 
+// DeleteAfterSnapshot leaves a topic in the nodes' snapshots that their logs delete, and has a node show that it knows of
+// the deletion. It needs [Options.Snapshot] and a healthy cluster, and may be called once.
+func (w *Witness) DeleteAfterSnapshot(node int) {
+	chance := w.chance(node)
+	w.createAndDelete(chance, "witness.gone.last", w.options.Snapshot)
+	if w.pause(chance, 1) {
+		w.auditDeleted(node)
+	}
+}
+
 // Backup begins a backup through one node, after a while. It may fail.
 func (w *Witness) Backup(node int, after time.Duration) {
 	w.clients.Go(func() {

@@ -86,7 +86,7 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 	},
 	{
 		"trims: age removes an unfinished event", "internal/replica/trim_apply.go",
-		"if l.Hold.SparesAge {", "if false {", "wrong|retained|silent|false|bound",
+		"if l.Hold.SparesAge {", "if false {", "unfinished",
 	},
 	{
 		"trims: a short disk cuts a consumer's backlog", "internal/replica/trim_plan.go",

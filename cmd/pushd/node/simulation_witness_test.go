@@ -62,13 +62,16 @@ func (s *sim) snapshotGroups() {
 // restartCutOff keeps a node at its snapshots for a while. Otherwise, an election and a replay take almost no simulated
 // time, and no request falls between them.
 func (s *sim) restartCutOff(i int) {
+	s.witness.DeleteAfterSnapshot(i) // an erasure may have replaced the first snapshots
 	s.Note("%s: restart while cut off", s.name(i))
 	s.Crash(i)
 	s.net.Cut([]string{host(i)}, s.others(i))
 	s.Start(i)
 	known := clock.Reading{State: clock.Known, Time: time.Now(), At: time.Now()}
 	s.node(i).clock.Settle([]clock.Reading{known}, 0) // just before the cut, so that it opens its partitions
-	time.Sleep(2 * time.Second)
+	time.Sleep(time.Second)
+	s.witness.Visit(i)
+	time.Sleep(time.Second)
 	s.Heal()
 	s.within(time.Minute, "the cluster whole after the restart", s.whole)
 }

@@ -93,8 +93,8 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"rewind != nil && q.Epoch > 1", "rewind != nil && false", "consumer ordered: ",
 	},
 	{
-		"bursts: the default limits remove unfinished events", "broker/internal/replica/retention_finished.go",
-		"min(d.before-1, d.position)", "d.position", "consumer burst: ",
+		"bursts: the default limits remove unfinished events", "broker/internal/replica/trim_plan.go",
+		"r.protected = p.firstUnfinished(t, &r.limits, true)", "r.protected = t.LastPosition + 1", "consumer burst: ",
 	},
 	{
 		"a full topic accepts events", "broker/internal/replica/backlog.go",
@@ -123,8 +123,8 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 }
 
 const (
-	teethSeeds = 40 // within which each bug must be found
-	teethStep  = 2  // seeds per run; the search ends with the first run that finds the bug
+	teethSeeds = 160 // within which each bug must be found; some take about 40, and goroutines make each run differ
+	teethStep  = 2   // seeds per run; the search ends with the first run that finds the bug
 )
 
 // TestSimulationsFindPlantedBugs builds the package with one bug at a time. That
