@@ -29,6 +29,7 @@ const (
 	Holds                            // retention keeps unfinished events, and full topics refuse publishes
 	LoggedTrims                      // webhooks hold events too, also against age, and the leader logs what held topics lose
 	ScheduledEvents                  // partitions hold events that are published later
+	ReportedClocks                   // a node responds to [Clock]
 )
 
 // Newest returns the peer protocol version of this build. It is not a constant, because it rises between releases.
@@ -39,6 +40,7 @@ var since = [...]uint8{
 	ForgottenNodes:  3,
 	GeneratedIDs:    4,
 	LeaderPositions: 4,
+	ReportedClocks:  4,
 
 	VersionedCatalog:  5,
 	LoggedPolicies:    5,

@@ -15,6 +15,7 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/internal/clock"
 	"github.com/pushd/pushd/cmd/pushd/internal/peercall"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/internode"
 )
 
 const (
@@ -181,8 +182,15 @@ func (k *timekeeper) others() []cluster.Node {
 
 func (k *timekeeper) own() clock.Reading {
 	r := k.n.clock.Read()
-	r.Node, r.Storage = k.n.cfg.NodeName, k.n.cfg.Role != placement.RoleEdge
+	r.Node, r.Storage = k.n.cfg.NodeName, k.n.cfg.Role != placement.RoleEdge || noneReportsAClock(k.others())
 	return r
+}
+
+// noneReportsAClock reports whether there are storage nodes, all of which run release 0.1. An edge node then has only its
+// own clock.
+func noneReportsAClock(peers []cluster.Node) bool {
+	storage := slices.DeleteFunc(peers, func(peer cluster.Node) bool { return peer.Role == placement.RoleEdge })
+	return len(storage) > 0 && !slices.ContainsFunc(storage, func(peer cluster.Node) bool { return internode.ReportedClocks.In(peer.Protocols.Max) })
 }
 
 // readAll returns this node's reading, and then those of the nodes that respond in time.
