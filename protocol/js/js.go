@@ -15,15 +15,16 @@ var modules embed.FS
 // worker, which the package imports lazily, is included, so that a saved copy is complete.
 func Bundle() []byte {
 	out := concatenate(
-		"input.js", "arguments.js", "schedule.js", "signatures.js", "wire.js", "deprecated.js", "filter.js", "tokens.js",
+		"wire.js", "deprecated.js", "filter.js", "tokens.js",
 		"publication.js", "publisher.js", "socket.js", "shared.js", "tab.js", "transports.js",
 		"stalls.js", "subscription.js", "consume.js", "pushd.js",
 	)
 	return bytes.Replace(out, []byte(`import("./consume.js")`), []byte(`Promise.resolve({ ConsumerWorker })`), 1)
 }
 
-// concatenate joins modules without their imports. Only the last one keeps its exports.
+// concatenate joins modules without their imports, after those that check arguments. Only the last one keeps its exports.
 func concatenate(names ...string) []byte {
+	names = append([]string{"input.js", "arguments.js", "schedule.js", "signatures.js"}, names...)
 	var out []byte
 	for i, name := range names {
 		text, err := modules.ReadFile(name)

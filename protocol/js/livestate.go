@@ -2,5 +2,5 @@ package js
 
 // LiveState returns the module of LiveState and preload as a single file.
 func LiveState() []byte {
-	return concatenate("input.js", "arguments.js", "signatures.js", "wire.js", "live-options.js", "live-state.js")
+	return concatenate("wire.js", "live-options.js", "live-state.js")
 }

@@ -9,7 +9,7 @@ var pushWorker string
 // the pushd.js beside it, so that its errors are instances of the client's class.
 func Push() []byte {
 	const clientImport = "import { PushdError } from \"./pushd.js\";\n"
-	return append([]byte(clientImport), concatenate("input.js", "arguments.js", "signatures.js", "push.js")...)
+	return append([]byte(clientImport), concatenate("push.js")...)
 }
 
 // PushWorker returns the service worker that shows Web Push messages as notifications.
