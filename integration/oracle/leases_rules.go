@@ -42,12 +42,28 @@ func (l *Leases) wrongResponse(d *delivery, a *Lease, s Settlement, later []*Lea
 		return ""
 	case slices.ContainsFunc(d.leases, func(b *Lease) bool { return b.Began.After(s.Ended) }):
 		return "returned after its acknowledgement"
-	case live && d.dead && !slices.ContainsFunc(d.leases, (*Lease).mayBeHalfBuried):
+	case live && d.dead && !slices.ContainsFunc(d.leases, (*Lease).mayBeHalfBuried) && !l.mayBeRevived(a):
 		return "was dead-lettered although it was acknowledged in time"
 	case len(later) > 0 && !d.dead && !l.Lossy && !later[len(later)-1].sentBy(s.Ended, Ack):
 		return "was acknowledged with a stale receipt, or returned after its acknowledgement"
 	}
 	return ""
+}
+
+// mayBeRevived reports whether the lease of a last attempt may have expired before an extension. A leader can then store
+// the dead letter and fail before it finishes the event, so that the next one accepts the extension.
+func (l *Leases) mayBeRevived(a *Lease) bool {
+	from := a.Began
+	for _, s := range a.settlements {
+		if s.Verb != Extend || s.Outcome != Stored {
+			continue
+		}
+		if !s.Ended.Add(l.Slack).Before(from.Add(a.Duration)) {
+			return a.Attempt == l.MaxAttempts
+		}
+		from = s.Began
+	}
+	return false
 }
 
 // finishedBefore reports whether an event can have been finished when a later one of its topic was leased.
