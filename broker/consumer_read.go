@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/space"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -118,8 +119,11 @@ func divideCrowded(topics map[string]replica.Crowding) (refusing, dropping []str
 // GapAt returns the gap that a retained event would leave, without reading it. ok is false if it is not retained.
 func (x Expiry) GapAt(at Place) (g protocol.Gap, ok bool) { return x.p.GapAt(replica.Place(at)) }
 
-// Pressure reports whether the free disk space is below twice the minimum, and below one and a half times.
-func (x Expiry) Pressure() (short, nearlyFull bool) { return x.p.Pressure() }
+// Pressure reports whether the free disk space of most replicas is below twice the minimum, and below one and a half times.
+func (x Expiry) Pressure() (short, nearlyFull bool) {
+	level := x.p.Space().Level
+	return level >= space.Short, level >= space.NearlyFull
+}
 
 // NoteDeadLettered lets the leader trim a topic up to an event, although the reader's progress has not passed it. The reader
 // must have finished or dead-lettered all of the topic's events up to there.

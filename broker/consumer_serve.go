@@ -186,7 +186,7 @@ func consumerInfo(p *replica.Replica, q ConsumerQuery, policies *catalog.Catalog
 		}
 		if info.Risk == "" {
 			info.Risk = p.RetentionRisk(id, &c.State, selectors, policies)
-			info.ShortOfSpace, _ = p.Pressure()
+			info.ShortOfSpace, _ = Expiry{p}.Pressure()
 		}
 		for _, o := range c.State.Open {
 			if o.Tries > o.Attempts && o.Next > now.UnixMilli() {

@@ -12,9 +12,8 @@ import (
 func (b *Broker) retain() {
 	for Pause(b.running, untilTrim()) {
 		for _, p := range b.replicas() {
-			if log, ok := b.logOf(p.ID()).(DiskLog); ok {
-				p.NoteSpace(log.Space())
-			}
+			noteSpace(p, b.logOf(p.ID()))
+			b.measureBacklogs(p)
 			now := b.options.Now()
 			if p.Tend(now); p.IsOverdue(now) {
 				b.sendTime(p, now)

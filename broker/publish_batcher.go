@@ -38,6 +38,7 @@ type batcher struct {
 type duties struct {
 	sendingTime   atomic.Bool  // an entry that tells the time is under way
 	trimming      atomic.Bool  // [Broker.logTrims] is under way
+	measuring     atomic.Bool  // [Broker.measureBacklogs] is under way
 	publishingDue atomic.Bool  // [batcher.publishDue] is running
 	restoredAt    atomic.Int64 // when this node last proposed a part of a backup, in nanoseconds since 1970
 	needsHolds    atomic.Bool  // a restore exceeds the default limits, which must spare its events

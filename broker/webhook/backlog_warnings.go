@@ -19,7 +19,8 @@ type loss struct {
 }
 
 // BacklogWarnings describes the webhooks with a backlog near its bound in the partitions that this node leads, and the
-// webhooks and consumers whose unfinished events it has seen removed in the last hour.
+// webhooks and consumers whose unfinished events it has seen removed in the last hour. While space is low, it also
+// names the one that holds the most.
 func (r Registry) BacklogWarnings() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -35,7 +36,10 @@ func (r Registry) BacklogWarnings() []string {
 		list = append(list, titleOf(e.hook)+": "+text)
 	}
 	if slices.Sort(list); len(list) > maxWarnings {
-		return append(list[:maxWarnings], fmt.Sprintf("%d more webhooks or consumers have lost events, or soon will", len(list)-maxWarnings))
+		list = append(list[:maxWarnings], fmt.Sprintf("%d more webhooks or consumers have lost events, or soon will", len(list)-maxWarnings))
+	}
+	if warning := r.spaceWarning(); warning != "" {
+		list = append(list, warning)
 	}
 	return list
 }

@@ -83,7 +83,7 @@ func (x *expirer) plan() (tasks []expiryTask) {
 	}
 	x.shortenCrowded(olderThan)
 	var busy []*reader
-	now, mayCopy := x.d.now(), x.mayCopy()
+	now := x.d.now()
 	for n := range x.lead.active {
 		if len(n.Open) > 0 {
 			busy = append(busy, n)
@@ -103,9 +103,7 @@ func (x *expirer) plan() (tasks []expiryTask) {
 			n.scan = newAgeScan(x.policies, n.endpoint.target, rule)
 		}
 		t := expiryTask{reader: n, scan: n.scan, removed: n.removed[:min(len(n.removed), deadBatch)]}
-		if mayCopy {
-			t.ranges = n.dueRanges(olderThan)
-		}
+		t.ranges = slices.DeleteFunc(n.dueRanges(olderThan), func(r ageRange) bool { return !x.mayCopy(r.ageClass) })
 		if len(t.ranges) > 0 || len(t.removed) > 0 {
 			tasks = append(tasks, t)
 		}
@@ -151,7 +149,7 @@ func (x *expirer) runTask(t expiryTask, more *atomic.Bool) error {
 		more.CompareAndSwap(false, left)
 	}
 	for _, r := range t.ranges {
-		if !x.mayCopy() { // the batches of other readers may have taken the room
+		if !x.mayCopy(r.ageClass) { // the batches of other readers may have taken the room
 			return nil
 		}
 		left, err := x.expire(t, r)
@@ -246,7 +244,6 @@ func (x *expirer) finish(n *reader, records []*broker.Record) {
 func (x *expirer) noteRemovals() {
 	removed := broker.ExpiryOf(x.partition()).TakeRemoved()
 	x.d.reportRemovedLetters(x.lead, removed)
-	short, _ := broker.ExpiryOf(x.partition()).Pressure()
 	for _, at := range removed {
 		for _, n := range x.lead.matcher.readersOf(at.Topic) {
 			it := n.Open[at.Position]
@@ -257,23 +254,21 @@ func (x *expirer) noteRemovals() {
 				it.Removed = true // the response decides
 			} else if n.Owes(at.Position, at.Topic) && !n.scan.covers(at) {
 				n.endpoint.lost = loss{x.d.now(), at.Topic}
-				if !short || it != nil || n.causesRefusals(at.Topic) { // otherwise it was removed to free the space
-					x.queue(n, at)
-				}
+				x.queue(n, at)
 			}
 		}
 	}
 }
 
-// queue adds a removed event to those that await their dead letter. If the owner's share of the queue is full, only the
-// gap is reported. d.mu is held.
+// queue adds a removed event to those that await their dead letter. If the owner's share of the queue or the disk is
+// full, only the gap is reported. d.mu is held.
 func (x *expirer) queue(n *reader, at broker.Place) {
 	if len(n.removed) == 0 {
 		if n.removedFor = n.endpoint.hook.Spec.Owner; n.leases != nil {
 			n.removedFor = n.endpoint.hook.ID // each consumer has a share of its own
 		}
 	}
-	if !n.ended && x.queued.allows(n.removedFor, maxSalvaged) && !retention.IsDeadLetterTopic(at.Topic) {
+	if !n.ended && x.queued.allows(n.removedFor, maxSalvaged) && !retention.IsDeadLetterTopic(at.Topic) && n.salvages(at.Topic) {
 		n.removed = append(n.removed, at)
 		x.lead.active[n] = true
 		x.queued.add(n.removedFor, 1)

@@ -83,10 +83,14 @@ func (x *expirer) releaseUnpassed() {
 }
 
 // mayCopy reports whether the disk has room for dead letters of events that can wait, because they are held.
-func (x *expirer) mayCopy() bool {
-	view := broker.ExpiryOf(x.partition())
-	_, nearlyFull := view.Pressure()
-	return !nearlyFull || !view.Trims()
+func (x *expirer) mayCopy(c ageClass) bool {
+	switch {
+	case !broker.ExpiryOf(x.partition()).Trims():
+		return true
+	case c.byDefault || c.topic != "":
+		return x.lead.space().CopiesByDefault
+	}
+	return x.lead.space().Copies
 }
 
 // rest follows a round of dead letters, and leaves publishers at least as much time as it took. On a short disk it also

@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -37,29 +36,33 @@ type ageRule struct {
 
 // ageClass is the topics whose events are dead-lettered at one age, or else one crowded topic.
 type ageClass struct {
-	age   time.Duration
-	topic string
+	age       time.Duration
+	byDefault bool // neither a policy nor the webhook sets the age
+	topic     string
 }
 
 func newAgeScan(c *catalog.Catalog, to *target, rule ageRule) *ageScan {
 	s := &ageScan{policies: c, to: to, ageRule: rule, crowded: map[string]uint64{}, unpassed: map[string]uint64{}}
 	s.damaged = map[ageClass]time.Time{}
-	s.reached = map[ageClass]uint64{{age: rule.under(protocol.Policy{})}: 0}
+	s.reached = map[ageClass]uint64{rule.under(protocol.Policy{}): 0}
 	for _, p := range c.Policies {
 		if slices.ContainsFunc(to.selectors, func(sel protocol.Selector) bool { return mayOverlap(sel.String(), p.Pattern) }) {
-			s.reached[ageClass{age: rule.under(p)}] = 0
+			s.reached[rule.under(p)] = 0
 		}
 	}
 	return s
 }
 
-// under returns the age at which the events of a policy's topics are dead-lettered.
-func (r ageRule) under(p protocol.Policy) time.Duration {
-	age := retention.LimitsOf(p).Age
-	if r.held && p.MaxAge == "" {
-		age = retention.DefaultBacklogAge
+// under returns the class of a policy's topics. A webhook's own max_age skips no event that a policy keeps: it then only
+// limits the retries.
+func (r ageRule) under(p protocol.Policy) ageClass {
+	switch {
+	case p.MaxAge != "" || !r.held:
+		return ageClass{age: retention.LimitsOf(p).Age}
+	case r.own != 0 && r.own <= retention.DefaultBacklogAge:
+		return ageClass{age: r.own}
 	}
-	return min(age, cmp.Or(r.own, age))
+	return ageClass{age: retention.DefaultBacklogAge, byDefault: true}
 }
 
 // mayOverlap returns false only if no topic matches both patterns.
@@ -74,11 +77,11 @@ func (s *ageScan) isFor(c *catalog.Catalog, to *target) bool {
 	return s != nil && s.to == to && s.policies.PoliciesID() == c.PoliciesID()
 }
 
-// ageOf returns the age at which a topic's events are dead-lettered. It returns 0 for dead-letter topics, whose events
+// classOf returns the class of a topic by age. It returns the zero value for dead-letter topics, whose events
 // would otherwise circulate between failing webhooks and never expire.
-func (s *ageScan) ageOf(topic string) time.Duration {
+func (s *ageScan) classOf(topic string) ageClass {
 	if retention.IsDeadLetterTopic(topic) {
-		return 0
+		return ageClass{}
 	}
 	policy, _ := s.policies.Policy(topic)
 	return s.under(policy)
@@ -106,13 +109,13 @@ func (s *ageScan) includes(c ageClass, topic string) bool {
 	if c.topic != "" {
 		return c.topic == topic
 	}
-	return s.ageOf(topic) == c.age
+	return s.classOf(topic) == c
 }
 
 // covers reports whether the scan, which may be nil, has passed an event.
 func (s *ageScan) covers(at broker.Place) bool {
 	return s != nil && at.Position <= s.furthest &&
-		at.Position <= max(s.reached[ageClass{age: s.ageOf(at.Topic)}], s.reached[ageClass{topic: at.Topic}])
+		at.Position <= max(s.reached[s.classOf(at.Topic)], s.reached[ageClass{topic: at.Topic}])
 }
 
 // expiryMargin returns how long before its expiry an event is dead-lettered that is not held: one of a replay, or any

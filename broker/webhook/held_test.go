@@ -11,6 +11,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/internal/pulls"
+	"github.com/pushd/pushd/broker/internal/space"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/retention"
 )
@@ -24,15 +25,15 @@ type holding struct {
 	disk  *sizedLog
 }
 
-// sizedLog is a log on a disk whose minimum of free space is 100.
+// sizedLog is a log on a disk whose minimum of free space is 100 MiB.
 type sizedLog struct {
 	*memoryLog
-	free atomic.Int64
+	free atomic.Int64 // MiB
 }
 
 var _ broker.DiskLog = (*sizedLog)(nil)
 
-func (l *sizedLog) Space() (free, minimum int64) { return l.free.Load(), 100 }
+func (l *sizedLog) Space() (free, minimum int64) { return l.free.Load() << 20, 100 << 20 }
 func (*sizedLog) Snapshot() error                { return nil }
 func (*sizedLog) Shrink()                        {}
 func (*sizedLog) Erase()                         {}
@@ -135,31 +136,73 @@ func TestAShortDiskCutsAWebhooksBacklogWithAGap(t *testing.T) {
 		time.Sleep(time.Second)
 		h.wantRetained("a", 300)
 		h.disk.free.Store(199)
-		time.Sleep(time.Second)
+		time.Sleep(space.ShortGrace + time.Second)
 		h.wantRetained("a", 100)
 		h.resume(id)
 		time.Sleep(5 * time.Second)
-		h.wantDelivered(id, 100, 1) // only the open event is copied
+		h.wantDelivered(id, 100, 0)
 		if h.Stats().Gaps == 0 {
 			t.Error("got no gap")
 		}
 	})
 }
 
-func TestExpiredEventsStayWhileTheDiskHasNoRoomForTheirDeadLetters(t *testing.T) {
+func TestExpiredEventsGoWithAGapWhileTheDiskHasNoRoomForTheirDeadLetters(t *testing.T) {
 	testHolding(t, func(t *testing.T, h holding) {
 		h.setPolicy(protocol.Policy{Pattern: "a", MaxAge: "1m"})
+		h.network.serve("a.example", always(200))
 		id := h.create(protocol.WebhookSpec{}).ID
 		h.pause(id)
 		h.publishMany("a", 50)
-		h.disk.free.Store(149)
+		h.disk.free.Store(140)
 		time.Sleep(time.Second)
 		h.jumpTo(time.Hour)
-		h.wantRetained("a", 50)
-		h.disk.free.Store(150)
-		time.Sleep(2 * time.Second)
 		h.wantRetained("a", 0)
-		h.wantRetained(deadTopic+id, 50)
+		h.resume(id)
+		time.Sleep(5 * time.Second)
+		if h.wantDelivered(id, 0, 0); h.Stats().Gaps == 0 {
+			t.Error("got no gap")
+		}
+	})
+}
+
+func TestDeadLettersOfManyWebhooksGiveWayOnANearlyFullDisk(t *testing.T) {
+	testHolding(t, func(t *testing.T, h holding) {
+		var ids []string
+		for _, topic := range []string{"small", "large", "large", "large"} {
+			id := h.create(protocol.WebhookSpec{Topics: []string{topic}, MaxAge: "1s"}).ID
+			h.pause(id)
+			ids = append(ids, id)
+		}
+		h.publishMany("small", 50)
+		for range 12 {
+			h.publish("large", strings.Repeat("x", 1_000_000))
+		}
+		time.Sleep(5 * time.Second)
+		h.wantRetained(deadTopic+ids[1], 12)
+		h.disk.free.Store(140)
+		time.Sleep(space.FullGrace + 2*time.Second)
+		h.wantRetained(deadTopic+ids[0], 50)
+		for _, id := range ids[1:] {
+			h.wantRetained(deadTopic+id, 8) // a third of a quarter of the minimum
+		}
+		if got := (Registry{h.Dispatcher}).BacklogWarnings(); len(got) != 1 || !strings.Contains(got[0], "pushctl webhooks erase-dead-letters") {
+			t.Errorf("got the warnings %q, want one about the dead letters", got)
+		}
+	})
+}
+
+func TestAWebhooksMaxAgeSkipsNoEventThatAPolicyKeeps(t *testing.T) {
+	testHolding(t, func(t *testing.T, h holding) {
+		h.setPolicy(protocol.Policy{Pattern: "a", MaxAge: "720h"})
+		h.network.serve("a.example", always(200))
+		id := h.create(protocol.WebhookSpec{Ordering: orderingOrdered}).ID
+		h.pause(id)
+		h.publishMany("a", 200)
+		h.jumpTo(5 * day)
+		h.resume(id)
+		time.Sleep(5 * time.Second)
+		h.wantDelivered(id, 200, 0)
 	})
 }
 

@@ -81,20 +81,20 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"p.time++", "", "silent|after-gap",
 	},
 	{
-		"trims: a webhook holds nothing back", "internal/replica/trim_plan.go",
-		"w.Position < r.unfinished", "w.Position < r.protected", "unfinished",
+		"trims: a webhook holds nothing back", "internal/replica/trim_rule.go",
+		"w.Position < r.held", "w.Position < r.protected", "unfinished",
 	},
 	{
 		"trims: age removes an unfinished event", "internal/replica/trim_apply.go",
 		"if l.Hold.SparesAge {", "if false {", "unfinished",
 	},
 	{
-		"trims: a short disk cuts a consumer's backlog", "internal/replica/trim_plan.go",
-		"r.protected-1", "t.LastPosition", "unfinished",
+		"trims: a short disk cuts a consumer's backlog", "internal/replica/trim_rule.go",
+		"!protocol.IsSystemTopic(t.Name) || ", "protocol.IsSystemTopic(t.Name) || ", "unfinished",
 	},
 	{
-		"trims: a short disk spares a webhook's backlog", "internal/replica/trim_plan.go",
-		"case h.KeepEvents > 0 && short:", "case false:", "untrimmed",
+		"trims: a short disk spares a webhook's backlog", "internal/replica/trim_rule.go",
+		"if !s.GivesWay(id) {", "if true {", "untrimmed",
 	},
 	{
 		"trims: an aged topic is not watched", "internal/replica/retention.go",

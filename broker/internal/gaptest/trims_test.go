@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/space"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -65,7 +66,7 @@ func (t *truth) isNeeded(e *epoch, r readers) bool {
 	if policy, _ := p.policies.Policy(e.topic); e.isLarge() && policy.WhenFull != protocol.WhenFullReject {
 		return false
 	}
-	if e.isLarge() && t.shortDisk {
+	if t.shortDisk {
 		ids = r.refusing(e.topic)
 	}
 	return p.isOwed(e.events[e.removed], ids)
@@ -111,6 +112,9 @@ func (t *truth) trim(partition uint16, c *command.Trim) {
 // awaitTrims requires the leader to remove what it may, without a publish.
 func (w *world) awaitTrims() {
 	before := slices.Clone(w.truth.partitions)
+	if w.truth.shortDisk {
+		w.pass(space.ShortGrace)
+	}
 	w.pass(2 * tick)
 	for id, p := range before {
 		w.truth.each(uint16(id), func(e *epoch) {

@@ -23,21 +23,10 @@ func (s size) plus(o size) size { return size{s.events + o.events, s.bytes + o.b
 
 func (s size) threeQuarters() size { return size{s.events - s.events/4, s.bytes - s.bytes/4} }
 
-// NoteSpace tells the replica its disk's free bytes, and the minimum below which events are rejected.
-func (p *Replica) NoteSpace(free, minimum int64) {
-	p.shortOfSpace.Store(free < 2*minimum)
-	p.nearlyFull.Store(free < minimum+minimum/2)
-}
-
-// Pressure reports whether the free disk space is below twice the minimum, and below one and a half times.
-func (p *Replica) Pressure() (short, nearlyFull bool) {
-	return p.shortOfSpace.Load(), p.nearlyFull.Load()
-}
-
 // boundOf returns the backlog at which a topic is full. ok is false if it never is. While the disk is short of space,
 // nothing more is held beyond a topic's limits.
 func (p *Replica) boundOf(topic string, h catalog.Hold) (bound size, ok bool) {
-	if bound = (size{h.FullEvents, h.FullBytes}); p.shortOfSpace.Load() {
+	if bound = (size{h.FullEvents, h.FullBytes}); p.Space().Refuses {
 		bound = size{min(bound.events, h.KeepEvents), min(bound.bytes, h.KeepBytes)}
 	}
 	return bound, h.KeepEvents > 0 && !protocol.IsSystemTopic(topic)
@@ -99,8 +88,17 @@ func (p *Replica) Rooms(entry []byte, inFlight int) (rooms []command.Room) {
 	if len(added) == 0 {
 		return nil
 	}
+	if p.Space().Refuses {
+		for topic := range added {
+			if p.hasOverdueConsumer(holders, topic) {
+				rooms = append(rooms, command.Room{Topic: topic})
+				delete(added, topic)
+			}
+		}
+	}
+	overdue := len(rooms)
 	p.viewAtOnce(func() {
-		rooms = rooms[:0]
+		rooms = rooms[:overdue]
 		for topic, more := range added {
 			if room, needed := p.roomOf(topic, *more); needed {
 				rooms = append(rooms, room)
@@ -195,6 +193,9 @@ func (r rooms) check(e *protocol.Event, t *topics.Topic) error {
 	}
 	if room == nil || e.End || last < room.LastOffset && room.Bytes > 0 {
 		return nil
+	}
+	if room.LastOffset == 0 {
+		return protocol.BacklogFull.Errorf("the disk is short of space and a consumer of topic %s has unfinished events that are over a day old, so nothing was stored; retry when its workers have caught up", e.Topic)
 	}
 	return protocol.BacklogFull.Errorf("topic %s is full of events that a consumer has not finished, so nothing was stored; retry when its workers have caught up", e.Topic)
 }

@@ -15,6 +15,9 @@ import (
 
 // RetentionRisk describes a retention limit or a bound that a consumer's backlog approaches, and returns "" if there is none.
 func (p *Replica) RetentionRisk(id string, s *consumer.State, selectors []protocol.Selector, policies *catalog.Catalog) (risk string) {
+	if topic := p.overdueTopic(id); topic != "" {
+		return fmt.Sprintf("its topics refuse publishes: the oldest unfinished event of %s is over a day old while the disk is short of space", topic)
+	}
 	open := p.oldestOpen(s)
 	p.eachRetaining(selectors, func(t *topics.Topic) {
 		after := s.Floor
@@ -44,7 +47,7 @@ func (p *Replica) riskFor(id string, t *topics.Topic, oldest uint64, policies *c
 	if h := limits.Hold; h.KeepEvents > 0 && !slices.Contains(slices.Collect(holders.refusing.of(t.Name)), id) {
 		bound := size{h.KeepEvents, h.KeepBytes}
 		if holders.trims && holders.find(id) != nil { // and not a replay
-			bound = p.droppingBound(t.Name, h)
+			bound = droppingBound(h, p.Space().Level)
 		}
 		limits.Events, limits.Bytes, limits.Hold = min(limits.Events, bound.events), min(limits.Bytes, bound.bytes), catalog.Hold{}
 	}
@@ -63,7 +66,7 @@ func (p *Replica) refusalRisk(t *topics.Topic, position uint64, limits catalog.L
 	if backlog.events < near.events || backlog.events < bound.events && backlog.bytes >= bound.bytes {
 		amount = fmt.Sprintf("%d bytes, and its bound is %d", backlog.bytes, bound.bytes)
 	}
-	if p.shortOfSpace.Load() {
+	if p.Space().Refuses {
 		amount += " while the disk is short of space"
 	}
 	switch {

@@ -36,7 +36,7 @@ func (p *Replica) backlogNeeds(t *topics.Topic) *protocol.Policy {
 	if t.Events() == 0 {
 		return needs
 	}
-	rule := p.trimRuleOf(t)
+	rule := p.trimRuleOf(t, new(p.Space()))
 	backlog := p.backlogFrom(t, rule.unfinished, retention.DefaultBytes)
 	if backlog.events == 0 {
 		return needs

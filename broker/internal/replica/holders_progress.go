@@ -67,35 +67,35 @@ func (c *progressCache) reset() {
 	c.current = map[*consumer.Entry]*progress{}
 }
 
-// firstUnfinished is [Replica.firstUnfinishedOf] for the holders that cause refusals.
+// firstUnfinished is the earliest [Replica.firstUnfinishedBy] among the holders that cause refusals.
 func (p *Replica) firstUnfinished(t *topics.Topic, l *catalog.Limits, exact bool) uint64 {
-	return p.firstUnfinishedOf(p.Policies().holders.refusing, t, l, exact)
+	first := t.LastPosition + 1
+	for id := range p.Policies().holders.refusing.of(t.Name) {
+		first = min(first, p.firstUnfinishedBy(id, t, l, exact))
+	}
+	return first
 }
 
-// firstUnfinishedOf returns the position from which one of some holders needs a topic's events, or one after its last.
+// firstUnfinishedBy returns the position from which a holder needs a topic's events, which may lie after the last one.
 // Unless exact is set, it may return an earlier position to save decoding. p.mu is held.
-func (p *Replica) firstUnfinishedOf(holders holdings, t *topics.Topic, l *catalog.Limits, exact bool) uint64 {
+func (p *Replica) firstUnfinishedBy(id string, t *topics.Topic, l *catalog.Limits, exact bool) uint64 {
+	e := p.consumers[id]
+	if e == nil {
+		return t.LastPosition + 1 // it is being deleted
+	}
 	c := &p.progress
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	first, cutoff := t.LastPosition+1, p.time-int64(hardAge(l))
-	for id := range holders.of(t.Name) {
-		e := p.consumers[id]
-		if e == nil {
-			continue // it is being deleted
-		}
-		g := c.current[e]
-		if g != nil && !exact {
-			first = min(first, g.finished+1) // within an epoch, a finished event stays finished
-			continue
-		}
-		if !g.isOf(e.State) {
-			g = p.decodeProgress(e.State)
-			c.current[e] = g
-		}
-		first = min(first, max(g.firstUnfinished(t, cutoff), p.beforeRewind[id].firstUnfinished(t.Name), p.watched.deadLetteredUpTo(t.Name, id)+1))
+	g := c.current[e]
+	if g != nil && !exact {
+		return g.finished + 1 // within an epoch, a finished event stays finished
 	}
-	return first
+	if !g.isOf(e.State) {
+		g = p.decodeProgress(e.State)
+		c.current[e] = g
+	}
+	cutoff := p.time - int64(hardAge(l))
+	return max(g.firstUnfinished(t, cutoff), p.beforeRewind[id].firstUnfinished(t.Name), p.watched.deadLetteredUpTo(t.Name, id)+1)
 }
 
 // applyConsumers applies changes of consumers, and notes their [rewinds]. p.mu is held for writing.

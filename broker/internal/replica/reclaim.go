@@ -15,6 +15,7 @@ import (
 
 const (
 	compactMargin = 2 << 20         // free bytes that a compaction leaves
+	leastGarbage  = 4 << 20         // that is worth an early compaction, unless the disk is full
 	ampleSpace    = 1 << 30         // with this much above the disk's minimum, replaced files may wait for
 	replacedKeep  = 5 * time.Second // this long, so that several share one snapshot
 	pressureKeep  = 5 * time.Second // for which a disk still counts as tight, so that reclaiming runs to its end
@@ -116,11 +117,15 @@ func (r *Reclaimer) space() (free, minimum int64) {
 
 // compactOne compacts one segment or merges two. The fuller the disk, the less garbage is worth a copy.
 func (r *Reclaimer) compactOne(now time.Time) (done bool, err error) {
-	if free, minimum := r.space(); free < 2*minimum {
+	free, minimum := r.space()
+	if free < 2*minimum {
 		r.tightAt = now
 	}
 	if now.Sub(r.tightAt) >= pressureKeep {
-		list := r.cheapest(func(s *segment.Segment) bool { return s.Wasteful(compactBelow) })
+		early := free < 4*minimum && r.partition.Policies().Trims() // garbage gives way before any backlog does
+		list := r.cheapest(func(s *segment.Segment) bool {
+			return s.Wasteful(compactBelow) || early && s.Sealed() && s.Size-s.LiveBytes >= max(s.Size/4, leastGarbage)
+		})
 		if list == nil {
 			list = r.smallNeighbours()
 		}
@@ -129,7 +134,7 @@ func (r *Reclaimer) compactOne(now time.Time) (done bool, err error) {
 		}
 		return true, r.rewrite(now, list...)
 	}
-	part, least := int64(8), int64(4<<20)
+	part, least := int64(8), int64(leastGarbage)
 	if r.log.Writable() != nil {
 		part, least = 64, 256<<10
 	}

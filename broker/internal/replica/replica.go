@@ -70,8 +70,8 @@ type Replica struct {
 	stagedIDs    idsSlot                   // for the next child
 	inheritedIDs idsSlot                   // from the parent, until the first Restore
 	suspected    atomic.Bool               // see [Replica.Suspect]
-	shortOfSpace atomic.Bool               // see [Replica.NoteSpace]
-	nearlyFull   atomic.Bool               // see [Replica.Pressure]
+	space        spaceState                // has its own lock
+	overdue      sync.Map                  // an [overdueSearch] by consumer id
 	droppableAt  atomic.Pointer[time.Time] // see [Replica.HasDroppableBacklog]
 	retainUntil  atomic.Pointer[time.Time] // no segment is rewritten before this time
 

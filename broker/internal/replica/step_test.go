@@ -10,6 +10,7 @@ import (
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/internal/paging"
+	"github.com/pushd/pushd/broker/internal/space"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -191,17 +192,19 @@ var (
 			return f.describe()
 		}},
 		{"trims on a short disk", func(f *fixture) any {
-			f.p.NoteSpace(1, 1)
+			f.p.space.pressure = space.Pressure{Level: space.Short, ShortFor: space.ShortGrace}
 			f.runTrims()
 			f.wantEvents("kept.4", 9)
 			return f.describe()
 		}},
+		{"the size of backlogs", func(f *fixture) any { return f.p.MeasureHeld(f.t.Context()) }},
 		{"trims by age", func(f *fixture) any {
 			f.logTime(2 * day)
 			f.runTrims()
 			f.wantEvents("job.4", 7)
 			return fmt.Sprint(f.p.CrowdedTopics(), f.describe())
 		}},
+		{"an overdue consumer", func(f *fixture) any { return f.p.overdueTopic(worker) != "" }},
 	}
 )
 

@@ -93,8 +93,8 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"rewind != nil && q.Epoch > 1", "rewind != nil && false", "consumer ordered: ",
 	},
 	{
-		"bursts: the default limits remove unfinished events", "broker/internal/replica/trim_plan.go",
-		"r.protected = p.firstUnfinished(t, &r.limits, true)", "r.protected = t.LastPosition + 1", "consumer burst: ",
+		"bursts: the default limits remove unfinished events", "broker/internal/replica/trim_rule.go",
+		"r.held, r.protected = min(r.held, first), min(r.protected, first)", "", "consumer burst: ",
 	},
 	{
 		"a full topic accepts events", "broker/internal/replica/backlog.go",

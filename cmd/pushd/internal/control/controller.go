@@ -72,6 +72,7 @@ type Controller struct {
 	seeder        *seeder
 	repairer      repairer
 	groups        groups
+	disks         *peerDisks
 
 	transferred  pacer                // hand-overs to preferred leaders
 	strayed      map[uint16]time.Time // replicas that are others' now, since when; dropStrays' own
@@ -91,6 +92,7 @@ func New(o Options) *Controller {
 		catalogState: catalog.NewStateMachine(), groups: groups{open: map[uint16]*replica{}}, elections: elections{seen: make(chan struct{}, 1)},
 	}
 	n.time = &timekeeper{n: n, usable: make(chan struct{})}
+	n.disks = newPeerDisks(n)
 	n.catalog = catalog.NewView(n.catalogState, catalogLog{n})
 	return n
 }
@@ -131,7 +133,7 @@ func (n *Controller) Run(ctx context.Context) {
 		return
 	case <-n.time.usable: // a partition that is not open cannot elect this node, which would stamp its events
 	}
-	for _, run := range []func(context.Context){n.reconcile, n.dropStrays, n.seeder.run, n.splitter.run, n.repairer.run, spreader{n}.run, comparer{n}.run} {
+	for _, run := range []func(context.Context){n.reconcile, n.dropStrays, n.seeder.run, n.splitter.run, n.repairer.run, spreader{n}.run, comparer{n}.run, n.disks.run} {
 		n.wg.Go(func() { run(ctx) })
 	}
 }

@@ -20,8 +20,10 @@ import (
 // replica is an open partition of this node.
 type replica struct {
 	*raftstore.Group
-	store *raftstore.Store
-	self  string
+	partition uint16
+	store     *raftstore.Store
+	disks     *peerDisks
+	self      string
 	// current is true once the replica has had everything that its leader had
 	// at some time after doubted. Before, its data may be hours old, so
 	// readers are served from another node.

@@ -29,7 +29,7 @@ const (
 // Handlers returns the requests of other nodes that the controller serves, by method.
 func (n *Controller) Handlers() map[uint8]peer.Handler {
 	return map[uint8]peer.Handler{
-		methodReport: func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.report()) },
+		methodReport: n.serveReport,
 		methodRelease: func(ctx context.Context, from string, req []byte) ([]byte, error) {
 			return nil, n.release(ctx, from, req)
 		},

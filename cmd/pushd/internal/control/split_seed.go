@@ -131,7 +131,7 @@ func (s *seeder) open(current *catalog.Catalog, p uint16) error {
 	if err != nil {
 		return err
 	}
-	r := &replica{Group: g, store: n.store, self: n.dir.NodeID, doubted: time.Now()}
+	r := &replica{Group: g, partition: p, store: n.store, disks: n.disks, self: n.dir.NodeID, doubted: time.Now()}
 	if isChild && split == s.last {
 		s.last = catalog.Split{}
 		r.current.Store(time.Since(s.seededAt) < freshSeed && raftstore.SeedsOf(n.store).Attempt(group) != 0)

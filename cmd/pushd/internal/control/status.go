@@ -62,6 +62,15 @@ type replicaReport struct {
 	LagMS int64  `json:"lag_ms"` // known to the leader alone
 }
 
+// serveReport returns this node's report, or the part of it that the request names.
+func (n *Controller) serveReport(_ context.Context, _ string, req []byte) ([]byte, error) {
+	if string(req) == onlyDisk {
+		disk := n.store.Stats()
+		return json.Marshal(report{Free: disk.Free, MinFree: disk.MinFree})
+	}
+	return json.Marshal(n.report())
+}
+
 // report describes this node's open groups.
 func (n *Controller) report() report {
 	own := n.host.Describe()

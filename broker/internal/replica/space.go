@@ -1,0 +1,114 @@
+package replica
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pushd/pushd/broker/internal/space"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/retention"
+)
+
+// Space is a partition's use of its disks.
+type Space struct {
+	space.Rules
+
+	// Held has the bytes of each holder's backlog by its id, and those of each dead-letter topic by its name. Only a leader
+	// measures them, and only while space is not ample. It is immutable.
+	Held map[string]uint64
+}
+
+// GivesWay reports whether the ordinary limits apply to a holder's events, in the topics that do not refuse publishes for it.
+func (s *Space) GivesWay(holder string) bool { return s.Held[holder] >= s.LargeBacklog }
+
+// spaceState has the latest measurements.
+type spaceState struct {
+	mu       sync.Mutex // guards what follows; the last lock to be taken
+	pressure space.Pressure
+	noted    time.Time
+	held     map[string]uint64
+}
+
+// NoteSpace tells the replica the free bytes that a quorum of its partition has, and the minimum below which events are
+// rejected.
+func (p *Replica) NoteSpace(free, minimum int64) {
+	s := &p.space
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before, now := s.pressure.Level, time.Now()
+	s.pressure, s.noted = s.pressure.After(now.Sub(s.noted), free, minimum), now
+	if before >= space.Short && s.pressure.Level < space.Short {
+		p.overdue.Clear()
+	}
+}
+
+// Space returns what gives way now.
+func (p *Replica) Space() Space {
+	p.space.mu.Lock()
+	defer p.space.mu.Unlock()
+	return Space{space.Decide(p.space.pressure), p.space.held}
+}
+
+// NoteHeld sets [Space.Held].
+func (p *Replica) NoteHeld(held map[string]uint64) {
+	p.space.mu.Lock()
+	defer p.space.mu.Unlock()
+	p.space.held = held
+}
+
+// MeasureHeld visits all topics to find [Space.Held], unless ctx ends first.
+func (p *Replica) MeasureHeld(ctx context.Context) map[string]uint64 {
+	held, holders := map[string]uint64{}, p.Policies().holders
+	var queue []string
+	from, listed := "", holders == nil
+	p.viewInParts(func() bool {
+		if len(queue) == 0 && !listed {
+			from = p.topics.EachRetaining("", from, scanTopics, func(t *topics.Topic) { queue = append(queue, t.Name) })
+			listed = from == ""
+		}
+		for left := scanTopics; left > 0 && len(queue) > 0; queue = queue[1:] {
+			if t := p.retaining(queue[0]); t != nil {
+				for name, bytes := range p.heldIn(t, holders) {
+					held[name] += bytes
+				}
+			}
+			left -= holders.weightOf(queue[0])
+		}
+		return ctx.Err() == nil && !p.closed && (len(queue) > 0 || !listed)
+	})
+	return held
+}
+
+// heldIn is a step that estimates one topic's part of [Space.Held].
+func (p *Replica) heldIn(t *topics.Topic, holders *holders) map[string]uint64 {
+	held, limits := map[string]uint64{}, p.loggedLimits(t)
+	if retention.IsDeadLetterTopic(t.Name) {
+		held[t.Name] = t.Bytes
+	}
+	for _, list := range []holdings{holders.refusing, holders.dropping} {
+		for id := range list.of(t.Name) {
+			if from := p.firstUnfinishedBy(id, t, &limits, true); from <= t.LastPosition {
+				held[id] = t.Bytes / t.Events() * p.backlogFrom(t, from, space.Unlimited).events
+			}
+		}
+	}
+	return held
+}
+
+// yieldsDeadLetters reports whether a topic has a webhook's dead letters, and no policy sets their size.
+func (l *Policies) yieldsDeadLetters(topic string) bool {
+	if !strings.HasPrefix(topic, protocol.WebhookDeadPrefix) {
+		return false
+	}
+	policy, _ := l.list.Policy(topic)
+	return policy.MaxBytes == 0
+}
+
+// setsAge reports whether a topic's max_age comes from a policy.
+func (l *Policies) setsAge(topic string) bool {
+	policy, _ := l.list.Policy(topic)
+	return policy.MaxAge != ""
+}

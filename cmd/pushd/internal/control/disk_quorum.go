@@ -1,0 +1,126 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+)
+
+const (
+	diskPeriod      = 2 * time.Second        // between requests for a node's free space
+	tightDiskPeriod = 200 * time.Millisecond // the same while that disk or the local one has less than
+	tightRoom       = 4                      // so many times its minimum free
+	diskStale       = 5 * time.Second        // after which a node's free space is unknown
+
+	// onlyDisk is a request for a report with nothing but the free space. Nodes up to 0.7.0 return a whole one.
+	onlyDisk = "disk"
+)
+
+// diskSpace is the free bytes of a disk, and the minimum below which it rejects events. The zero value is unknown.
+type diskSpace struct{ free, minimum int64 }
+
+// room returns the free space as a multiple of the minimum. An unknown disk has room, so that nothing is removed on a guess.
+func (d diskSpace) room() float64 {
+	if d.minimum == 0 {
+		return math.Inf(1)
+	}
+	return float64(d.free) / float64(d.minimum)
+}
+
+// peerDisks has the free space of other storage nodes. It asks a node only while some replica wants to know.
+type peerDisks struct {
+	n      *Controller
+	wanted chan string // node ids
+
+	mu    sync.Mutex // guards known
+	known map[string]peerDisk
+}
+
+type peerDisk struct {
+	diskSpace
+	asked, measured time.Time
+}
+
+func newPeerDisks(n *Controller) *peerDisks {
+	return &peerDisks{n: n, wanted: make(chan string, maxPartitions), known: map[string]peerDisk{}}
+}
+
+var _ broker.QuorumDiskLog = (*replica)(nil)
+
+// QuorumSpace implements [broker.QuorumDiskLog].
+func (r *replica) QuorumSpace() (free, minimum int64) {
+	var own diskSpace
+	own.free, own.minimum = r.Space()
+	partitions := r.disks.n.catalog.Current().Partitions
+	if int(r.partition) >= len(partitions) || len(partitions[r.partition]) == 0 {
+		return 0, 0
+	}
+	var disks []diskSpace
+	for _, id := range partitions[r.partition] {
+		if id == r.self {
+			disks = append(disks, own)
+		} else {
+			disks = append(disks, r.disks.of(id, own))
+		}
+	}
+	slices.SortFunc(disks, func(a, b diskSpace) int { return cmp.Compare(b.room(), a.room()) })
+	return disks[len(disks)/2].free, disks[len(disks)/2].minimum
+}
+
+// of returns what is known of a node's disk, and has the node asked again if that is due.
+func (d *peerDisks) of(id string, own diskSpace) diskSpace {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	disk, period := d.known[id], diskPeriod
+	if min(own.room(), disk.room()) < tightRoom {
+		period = tightDiskPeriod
+	}
+	if time.Since(disk.asked) >= period {
+		disk.asked = time.Now()
+		d.known[id] = disk
+		select {
+		case d.wanted <- id:
+		default: // it is asked in the next period
+		}
+	}
+	if time.Since(disk.measured) >= diskStale {
+		return diskSpace{}
+	}
+	return disk.diskSpace
+}
+
+// run asks the wanted nodes until ctx ends. One that hangs does not delay the others.
+func (d *peerDisks) run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case id := <-d.wanted:
+			wg.Go(func() { d.ask(ctx, id) })
+		}
+	}
+}
+
+func (d *peerDisks) ask(ctx context.Context, id string) {
+	began := time.Now()
+	response, err := d.n.peers.Call(ctx, statusTimeout, id, methodReport, []byte(onlyDisk))
+	var r report
+	if err != nil || json.Unmarshal(response, &r) != nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if disk := d.known[id]; began.After(disk.measured) {
+		d.known[id] = peerDisk{diskSpace{r.Free, r.MinFree}, disk.asked, began}
+	}
+	maps.DeleteFunc(d.known, func(_ string, disk peerDisk) bool { return time.Since(disk.asked) > diskStale })
+}
