@@ -35,7 +35,7 @@ var (
 
 // Options configure a [Cluster].
 type Options struct {
-	ID, Name, ClusterID  string // ClusterID "": adopt that of the first member met
+	ID, Name, ClusterID  string // ClusterID "": adopt that of a seed, or without seeds that of the first member met
 	Founds               bool   // this node founds its cluster, or has founded it: see [Cluster.Found]
 	Role, Zone, Version  string
 	Started              time.Time
@@ -75,6 +75,8 @@ type Cluster struct {
 
 	announcing chan struct{} // capacity 1: held during UpdateNode, which is not safe for concurrent use
 
+	askingSeeds atomic.Int32 // exchanges with seeds that are under way
+
 	payload atomic.Pointer[Payload] // nil: nothing else is gossiped
 	spoken  uint8                   // see spokenBefore
 
@@ -90,7 +92,8 @@ type Cluster struct {
 	sawOther   time.Time             // when the first was seen since the start
 	contested  time.Time             // when members last held this node to be elsewhere
 	toldCopy   time.Time             // when a copy of this node was last told that it is one
-	stranger   string                // gossip address of the last member of another cluster that was heard of, while this node founds one
+	stranger   string                // gossip address of the last member of another cluster that was heard of, while this node founds one or has none
+	uninvited  string                // id of the last cluster that was refused with errUninvited
 }
 
 // Start begins to gossip and tries its seeds once. It returns an error if this

@@ -47,7 +47,7 @@ func (c *Cluster) JoinList() *JoinList { return c.seeds }
 // heedAll looks for this node's former self among another node's members.
 // strange is true if they may belong to this node's former cluster.
 func (c *Cluster) heedAll(peers []*memberlist.Node) (strangers bool) {
-	if !c.options.Founds {
+	if !c.options.Founds && c.ClusterID() != "" {
 		return false
 	}
 	var nodes []Node
@@ -62,7 +62,7 @@ func (c *Cluster) heedAll(peers []*memberlist.Node) (strangers bool) {
 		nodes = append(nodes, n)
 		c.mu.Lock()
 		if p.State == memberlist.StateAlive && n.ClusterID != "" && n.ClusterID != c.self.ClusterID && n.GossipAddr != c.self.GossipAddr {
-			c.stranger, strangers = n.GossipAddr, true
+			c.stranger, strangers = n.GossipAddr, c.options.Founds
 		}
 		c.mu.Unlock()
 	}
@@ -74,11 +74,13 @@ func (c *Cluster) heedAll(peers []*memberlist.Node) (strangers bool) {
 
 // heed makes a founder join the cluster of a node that knows it: by name and
 // address, or by name alone if that member is gone. If the founder already has a
-// cluster of its own, it stops. Callbacks call this.
+// cluster of its own, it stops. Any other empty node joins only by name and address.
+// Callbacks call this.
 func (c *Cluster) heed(n Node) {
 	c.mu.Lock()
 	itself := n.Name == c.self.Name && n.ID != c.self.ID && (n.GossipAddr == c.self.GossipAddr || !n.State.Alive())
-	former := c.options.Founds && itself && n.ClusterID != "" && n.ClusterID != c.self.ClusterID
+	awaited := c.self.ClusterID == "" && n.GossipAddr == c.self.GossipAddr
+	former := (c.options.Founds || awaited) && itself && n.ClusterID != "" && n.ClusterID != c.self.ClusterID
 	back := former && c.self.ClusterID == ""
 	if back {
 		c.self.ClusterID = n.ClusterID
@@ -88,7 +90,9 @@ func (c *Cluster) heed(n Node) {
 	switch {
 	case !former:
 	case back:
-		c.log.Warn("an existing cluster knows this node by name; joining it instead of bootstrapping", "cluster", n.ClusterID, "member", member)
+		if c.options.Founds {
+			c.log.Warn("an existing cluster knows this node by name; joining it instead of bootstrapping", "cluster", n.ClusterID, "member", member)
+		}
 		c.events.push(event{what: eventCalled, node: Node{GossipAddr: member}})
 	case alone:
 		c.fail(&SecondCluster{Name: n.Name, Own: own, ClusterID: n.ClusterID, Member: member})

@@ -35,6 +35,7 @@ const (
 	eventConflict                   // this node's id at another address
 	eventNamesake                   // an edge node that had this one's name is not known to be gone
 	eventCalled                     // the node at this address takes this one for another, or for its own
+	eventUninvited                  // has a cluster id that this empty node has not got from a seed
 	eventResponded                  // a state exchange with this address succeeded; follows the events of that exchange
 )
 
@@ -151,6 +152,9 @@ func (d delegate) admit(n Node) error {
 		d.c.events.push(event{eventForeign, n})
 		d.c.noteRecovered(n, err)
 	}
+	if errors.Is(err, errUninvited) {
+		d.c.noteUninvited(n)
+	}
 	if errors.Is(err, ErrOtherCluster) {
 		d.c.seeds.noteForeign(n)
 	}
@@ -161,13 +165,17 @@ func (d delegate) admit(n Node) error {
 func (d delegate) NotifyMerge(peers []*memberlist.Node) (refusal error) {
 	strangers := d.c.heedAll(peers)
 	defer func() {
-		if strangers {
+		if strangers || errors.Is(refusal, errUninvited) && d.c.askingSeeds.Load() == 0 {
 			refusal = nil // who is gone is told next; each of their nodes is refused on its own
 		}
 	}()
 	for _, p := range peers {
 		node, err := fromMemberlist(p)
-		if err != nil || p.State != memberlist.StateAlive || node.ID == d.c.options.ID {
+		if err != nil || p.State != memberlist.StateAlive {
+			continue
+		}
+		if node.ID == d.c.options.ID {
+			d.c.noteCopy(node)
 			continue
 		}
 		if err = d.admit(node); err == nil {

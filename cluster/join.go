@@ -32,6 +32,9 @@ func (c *Cluster) join(ctx context.Context) {
 			}
 		})
 	}
+	if c.ClusterID() == "" {
+		wg.Wait() // an address that is also a seed must be asked as one
+	}
 	for _, addr := range c.some(c.lastKnown()) {
 		ask(addr, false)
 	}
@@ -40,7 +43,7 @@ func (c *Cluster) join(ctx context.Context) {
 
 // ask exchanges the whole state with one address.
 func (c *Cluster) ask(addr string, seed bool) {
-	_, err := c.list.Join([]string{addr})
+	err := c.exchange(addr, seed)
 	if err == nil {
 		if c.ClusterID() == "" {
 			c.events.push(event{eventResponded, Node{GossipAddr: addr}})
@@ -133,14 +136,14 @@ func (c *Cluster) settle(now time.Time) {
 
 // worthAsking reports whether an address may have news: not this node's own,
 // nor one of a living member, unless the members believe that this node is
-// elsewhere.
+// elsewhere, or it has yet to confirm the id of a cluster.
 func (c *Cluster) worthAsking(addr string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if addr == c.self.GossipAddr {
 		return false
 	}
-	if time.Since(c.contested) < contestedFor {
+	if time.Since(c.contested) < contestedFor || c.self.ClusterID == "" && c.uninvited != "" {
 		return true
 	}
 	for _, n := range c.nodes {
@@ -201,8 +204,8 @@ func (c *Cluster) newcomer(other Node) bool {
 	return other.before(&self)
 }
 
-// admit refuses nodes of another cluster. It adopts the cluster's id at once,
-// so that a node without one never connects two clusters.
+// admit refuses nodes of another cluster. A node without an id refuses or adopts
+// the other's at once, so that it never connects two clusters.
 func (c *Cluster) admit(n Node) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -211,6 +214,8 @@ func (c *Cluster) admit(n Node) error {
 		return nil
 	case c.self.ClusterID == "" && c.options.Founds:
 		return fmt.Errorf("%w: this node is about to bootstrap one", ErrOtherCluster)
+	case c.self.ClusterID == "" && len(c.options.Seeds) > 0:
+		return fmt.Errorf("%w %q", errUninvited, n.ClusterID)
 	case c.self.ClusterID == "":
 		c.self.ClusterID = n.ClusterID
 		return nil

@@ -20,7 +20,7 @@ func (c *Cluster) workEvents(ctx context.Context) {
 		case <-c.events.ready:
 		}
 		for _, e := range c.events.take() {
-			c.work(e)
+			c.work(ctx, e)
 		}
 		c.remember()
 		c.logDown(time.Now())
@@ -33,12 +33,14 @@ func (c *Cluster) workEvents(ctx context.Context) {
 	}
 }
 
-func (c *Cluster) work(e event) {
+func (c *Cluster) work(ctx context.Context, e event) {
 	switch {
 	case e.what == eventConflict:
 		c.checkTwice(e.node)
 	case e.what == eventCalled:
 		c.wg.Go(func() { c.ask(e.node.GossipAddr, false) })
+	case e.what == eventUninvited:
+		c.wg.Go(func() { c.confirmCluster(ctx, e.node) })
 	case e.what == eventResponded:
 		c.seeds.noteResponse(e.node.GossipAddr)
 	case e.what == eventNamesake:
@@ -52,7 +54,7 @@ func (c *Cluster) work(e event) {
 	case e.what == eventGone:
 		c.down(e.node, time.Now())
 	case e.what == eventForeign:
-		c.forget(e.node.ID)
+		c.forgetForeign(e.node)
 	case e.what == eventRelayed:
 		if _, known := c.Node(e.node.ID); !known {
 			c.down(e.node, e.node.Gone)
@@ -245,6 +247,15 @@ func (c *Cluster) forget(id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.forgetLocked(id)
+}
+
+// forgetForeign forgets a refused node, but not a member at another address: a copy of a data directory has the same id.
+func (c *Cluster) forgetForeign(n Node) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if cmp.Or(c.nodes[n.ID].GossipAddr, c.known[n.ID].Addr) == n.GossipAddr {
+		c.forgetLocked(n.ID)
+	}
 }
 
 func (c *Cluster) forgetLocked(id string) {

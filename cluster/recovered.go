@@ -33,12 +33,23 @@ func recovered(own string, other Node) error {
 		"stop the nodes of the other, move their --data-dirs away, and rejoin them", ErrOtherCluster, mine, own, other.ClusterID, other.Name, other.GossipAddr)
 }
 
+// noteCopy applies the rule for copies of a data directory to a node that has this node's id and another cluster id, as after
+// a rehearsed recovery. memberlist reports no conflict in a merge that is refused. Callbacks call this.
+func (c *Cluster) noteCopy(n Node) {
+	if self := c.Self(); n.GossipAddr != self.GossipAddr && n.ClusterID != self.ClusterID {
+		c.events.push(event{eventConflict, n})
+	}
+}
+
 // noteRecovered stops this node if the cluster gave it up, unless it is serving
 // together with others. The remaining node logs it once. Callbacks call this.
 func (c *Cluster) noteRecovered(n Node, refusal error) {
 	givenUp := errors.Is(refusal, ErrGivenUp)
 	if !givenUp && !errors.Is(refusal, errFromBefore) {
 		return
+	}
+	if original, ok := c.Node(n.ID); givenUp && ok && original.State.Alive() && original.GossipAddr != n.GossipAddr {
+		return // n is a copy of a running member, and exits
 	}
 	c.mu.Lock()
 	serves := c.self.settled && !c.sawOther.IsZero()

@@ -78,3 +78,32 @@ func TestTwoRecoveriesOfOneClusterNeverMix(t *testing.T) {
 		w.wantNoFatal(first)
 	})
 }
+
+func TestARecoveredCopyOfARunningNodeExitsAndHarmsNobody(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var said journal
+		seeds := []string{gossipAt(1), gossipAt(2), gossipAt(3)}
+		var all []*Cluster
+		for i := range seeds {
+			all = append(all, w.mustStartOf(i+1, "c", &said, seeds...))
+		}
+		time.Sleep(time.Second) // as after a rolling restart
+		o := w.options(4)
+		o.ID, o.Name, o.ClusterID, o.Seeds = all[0].Self().ID, all[0].Self().Name, "c~1.aa", seeds
+		if rehearsal, err := w.start(4, o); err == nil {
+			w.wantFatal(rehearsal, ErrTwice)
+		} else if !errors.Is(err, ErrTwice) {
+			w.Errorf("got %v, want ErrTwice", err)
+		}
+		time.Sleep(10 * time.Second)
+		w.wantNoFatal(all...)
+		for _, c := range all {
+			if got := countState(c, StateAlive); got != 3 {
+				w.Errorf("%s: got %d nodes alive, want 3", c.Self().Name, got)
+			}
+		}
+		if strings.Contains(said.String(), "abandoned") {
+			w.Errorf("the live nodes say %q", said.String())
+		}
+	})
+}
