@@ -35,7 +35,7 @@ func (n *Node) certificateTimes(now time.Time) map[string]uint64 {
 
 func (n *Node) clusterStats() telemetry.Cluster {
 	s := telemetry.Cluster(n.control.Stats())
-	if n.ready() == nil && !n.stopping.Load() {
+	if n.serving() == nil && !n.stopping.Load() {
 		s.Ready = 1
 	}
 	return s

@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// Ready returns nil when the node can serve any client: it knows the cluster,
-// every partition has a leader, and it is not about to stop. Otherwise it returns
-// all that is missing, joined. It answers probes from outside, and learns from them.
+// Ready returns nil when a load balancer should send clients to the node. A starting node must know the cluster, have caught
+// up, and see a leader in every partition. After that, only a node that is cut off or about to stop is not ready. The error
+// joins all that is missing. Ready answers probes from outside, and learns from them.
 func (n *Node) Ready() error {
 	stopping := n.stopping.Load()
 	n.probes.note(stopping, time.Now())
 	if stopping {
 		return errors.New("this node is shutting down")
 	}
-	return n.ready()
+	return n.serving()
 }
 
 // Started returns nil once the node has been ready, and before that what is missing.
@@ -26,10 +26,15 @@ func (n *Node) Started() error {
 	return n.ready()
 }
 
-func (n *Node) ready() error {
+func (n *Node) serving() error { return n.readyBy(n.control.Serving) }
+
+// ready applies the conditions for a starting node.
+func (n *Node) ready() error { return n.readyBy(n.control.Ready) }
+
+func (n *Node) readyBy(partitions func() error) error {
 	err := n.joined()
 	if err == nil {
-		err = n.control.Ready()
+		err = partitions()
 	}
 	if err == nil {
 		err = n.revocations.caughtUp()

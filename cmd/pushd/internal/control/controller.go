@@ -79,6 +79,7 @@ type Controller struct {
 	stopping     atomic.Bool
 	askedToLeave atomic.Bool // a client may be waiting for its removal
 	catalogGate  catalogGate
+	readiness    readiness
 	draining     drainers
 	elections    elections
 

@@ -1,10 +1,72 @@
 package control
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/health"
 )
+
+var errCutOff = errors.New("this node cannot reach the quorum of any partition")
+
+// readiness is what [Controller.Serving] remembers.
+type readiness struct {
+	started    atomic.Bool               // the node has been ready, with all the replicas that it started for
+	leaderless atomic.Pointer[time.Time] // since when none of its replicas has known a leader
+}
+
+// Serving is [Controller.Ready] for a node that starts. After that it returns an error only if the node is cut off. A replica
+// that catches up or a partition without a leader is no reason, since no other node would serve those clients better.
+func (n *Controller) Serving() error {
+	if n.readiness.started.Load() {
+		return n.cutOff()
+	}
+	complete := !n.awaitsReplicas() // first, so that Ready sees those replicas
+	err := n.Ready()
+	if err == nil && complete {
+		n.readiness.started.Store(true)
+	}
+	return err
+}
+
+// awaitsReplicas reports whether this node has a new disk, and the catalog has yet to give it the replicas of the old one.
+func (n *Controller) awaitsReplicas() bool {
+	catalog := n.catalog.Current()
+	_, listed := catalog.Nodes[n.dir.NodeID]
+	return !listed || slices.ContainsFunc(slices.Concat(catalog.Partitions...), func(id string) bool {
+		name, _, _ := strings.Cut(catalog.Nodes[id].Name, formerMark)
+		return id != n.dir.NodeID && name == n.cfg.NodeName
+	})
+}
+
+// cutOff returns an error if the node reaches no partition. An election is given time.
+func (n *Controller) cutOff() error {
+	remote, electing := false, false
+	for p, replicas := range n.catalog.Current().Partitions {
+		if r, open := n.groups.get(uint16(p)); !open {
+			remote = remote || n.reachesHalf(replicas)
+		} else if _, known := r.Leader(); known {
+			n.readiness.leaderless.Store(nil)
+			return nil
+		} else {
+			electing = electing || n.reachesHalf(replicas)
+		}
+	}
+	if remote {
+		n.readiness.leaderless.Store(nil)
+		return nil
+	}
+	n.readiness.leaderless.CompareAndSwap(nil, new(time.Now()))
+	if since := n.readiness.leaderless.Load(); electing && (since == nil || time.Since(*since) < health.ElectionWait) {
+		return nil
+	}
+	return cmp.Or(errors.Join(n.missing()...), errCutOff)
+}
 
 // Ready returns nil if the catalog and the partitions can serve any client, and otherwise all that is missing, joined.
 func (n *Controller) Ready() error {
@@ -32,7 +94,7 @@ func (n *Controller) missing() (list []error) {
 		}
 	}
 	if len(n.groups.ids()) == 0 && !slices.ContainsFunc(catalog.Partitions, n.reachesHalf) { // it has no log that would miss a leader
-		list = append(list, errors.New("this node cannot reach the quorum of any partition"))
+		list = append(list, errCutOff)
 	}
 	if stale := n.groups.stale(); len(stale) > 0 {
 		list = append(list, fmt.Errorf("%d replicas on this node are catching up", len(stale)))

@@ -31,6 +31,7 @@ func (n *Controller) reconcile(ctx context.Context) {
 			n.catalogLeader.pass(ctx)
 			n.leadPartitions(ctx)
 		}
+		_ = n.Serving() // so that its result does not depend on how often a balancer asks
 		n.doubtReplicas()
 		tick.Reset(reconcilePeriod)
 		if n.catchUp(ctx) {
