@@ -30,7 +30,9 @@ type Options struct {
 
 // Inspect reports what the data directory of a stopped node holds. It changes
 // nothing. Replicas that may be damaged count as missing.
-func Inspect(dir string) (Inspection, error) {
+func Inspect(dir string) (_ Inspection, err error) {
+	restoreOwner := keepOwner(dir)
+	defer func() { err = cmp.Or(err, restoreOwner()) }()
 	s, err := open(dir, raftstore.OpenForSurvey, nil)
 	if err != nil {
 		return Inspection{}, err
@@ -43,6 +45,8 @@ func Inspect(dir string) (Inspection, error) {
 // survivor must be recovered the same way. Without Yes it only reports its
 // plan. An interrupted recovery continues with its first plan.
 func Recover(o Options) (plan Plan, err error) {
+	restoreOwner := keepOwner(o.DataDir)
+	defer func() { err = cmp.Or(err, restoreOwner()) }()
 	s, err := open(o.DataDir, raftstore.OpenOffline, o.mayPutAside)
 	if err != nil {
 		return plan, err
