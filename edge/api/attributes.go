@@ -39,6 +39,9 @@ func parseAttributes(r *http.Request, topic string) (p protocol.Publish, err err
 		if p.Schedule, err = wire.ParseSchedule(options); err != nil {
 			return p, err
 		}
+		if p.Schedule != nil && h.Get("Pushd-Schedule-Key") != "" {
+			return p, errOptionHeader("Pushd-Schedule-Key", "schedule_key")
+		}
 		conditional = conditional || options.Has("if_match")
 	}
 	if p.Ack, err = ParseAck(ack); err != nil {
@@ -74,9 +77,13 @@ func checkOptionHeaders(h http.Header) error {
 		if len(meant) == 0 || isTraceHeader(option) || schedules && isImmediate(option, values) { // the event is delivered as intended
 			continue
 		}
-		return protocol.BadRequest.Errorf("the header %s is not supported; use the URL parameter %s", protocol.Quote(name), option)
+		return errOptionHeader(name, option)
 	}
 	return nil
+}
+
+func errOptionHeader(name, option string) error {
+	return protocol.BadRequest.Errorf("the header %s is not supported; use the URL parameter %s", protocol.Quote(name), option)
 }
 
 // fromQuery applies the options of the URL, which unlike HTTP headers can hold any UTF-8 text.

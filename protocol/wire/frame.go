@@ -91,6 +91,7 @@ type PublishCommand struct {
 	ScheduleKey string `json:"schedule_key,omitempty"`
 
 	emptyKey bool // set by decoding: schedule_key is "", not absent
+	oddKey   bool // set by decoding: schedule_key is neither a string nor a number
 }
 
 // Event returns the event to publish.

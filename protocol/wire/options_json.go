@@ -39,7 +39,7 @@ func (t optionTable) decode(text []byte) (options url.Values, unrelated []string
 		case o.name == "" && string(fields[field]) == "null":
 		case o.orFalse && string(fields[field]) == "false":
 		case o.refusal != "" && o.isHarmless(strings.Trim(string(fields[field]), `"`)):
-		case o.name == "":
+		case o.name == "", o.name == "schedule_key" && strings.IndexByte("{[t", fields[field][0]) >= 0:
 			unrelated = append(unrelated, field)
 		case o.name == HeaderOption && rest == "":
 			err = decodeHeaders(options, field, fields[field])

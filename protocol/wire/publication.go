@@ -51,7 +51,7 @@ func (p *PublishCommand) publish(ack protocol.Ack, batch *protocol.Schedule) (pu
 			return publish, err
 		}
 	}
-	schedule, err := scheduleOptions{delay: p.Delay, at: p.PublishAt, key: p.ScheduleKey, emptyKey: p.emptyKey}.parse(batch)
+	schedule, err := scheduleOptions{delay: p.Delay, at: p.PublishAt, key: p.ScheduleKey, emptyKey: p.emptyKey, oddKey: p.oddKey}.parse(batch)
 	if err != nil {
 		return publish, err
 	}
@@ -106,6 +106,7 @@ func (p *PublishCommand) UnmarshalJSON(text []byte) error {
 		}
 	}
 	for _, name := range unknown {
+		p.oddKey = p.oddKey || PublishOption(name) == "schedule_key"
 		if p.Data == nil && p.DataBase64 == nil && !slices.Contains(serverFields, strings.ToLower(name)) {
 			return fmt.Errorf("it has the unknown field %s and neither data nor data_base64", protocol.Quote(name))
 		}

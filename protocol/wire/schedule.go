@@ -15,6 +15,7 @@ import (
 type scheduleOptions struct {
 	delay, at, key string
 	emptyKey       bool // schedule_key is present, without a value
+	oddKey         bool // it is neither a string nor a number
 }
 
 func scheduleOptionsOf(options url.Values) scheduleOptions {
@@ -45,10 +46,10 @@ func (o scheduleOptions) parse(batch *protocol.Schedule) (*protocol.Schedule, er
 	switch {
 	case err != nil:
 		return nil, err
-	case s == nil && isUnset(o.key):
-		return nil, nil
 	case s == nil:
-		return nil, protocol.BadRequest.Errorf("schedule_key names a scheduled event; add a delay such as 10m or a publish_at, or remove it")
+		return nil, nil // a key alone may be the application's own field
+	case o.oddKey:
+		return nil, protocol.BadRequest.Errorf("schedule_key must be a string or a number")
 	case o.key != "" || o.emptyKey:
 		if err := CheckScheduleKey(o.key); err != nil {
 			return nil, err
@@ -83,10 +84,11 @@ func (o scheduleOptions) parseTime(batch *protocol.Schedule) (*protocol.Schedule
 	return nil, nil
 }
 
-// minUnixDue is in 1973. A smaller number was meant as a delay.
+// minUnixDue is in 1973. An earlier time was meant as a delay, or has the wrong unit.
 const minUnixDue = 1e8
 
-// ParsePublishAt is [input.Time] for a due time. It refuses a small number other than 0, which would publish at once.
+// ParsePublishAt is [input.Time] for a due time. It refuses a time shortly after the Unix epoch, which would publish at once.
+// The epoch itself is an unset value, in any time zone.
 func ParsePublishAt(text string) (time.Time, error) {
 	at, err := input.Time(text)
 	if err != nil {
@@ -94,6 +96,9 @@ func ParsePublishAt(text string) (time.Time, error) {
 	}
 	if number, err := strconv.ParseFloat(input.Trim(text), 64); err == nil && number != 0 && number < minUnixDue {
 		return time.Time{}, fmt.Errorf("%s is a Unix time in %d; for a time from now, use delay with a unit, such as 10m", protocol.Quote(text), at.UTC().Year())
+	}
+	if at.After(time.Unix(0, 0).Add(24*time.Hour)) && at.Unix() < minUnixDue {
+		return time.Time{}, fmt.Errorf("%s is in %d; check whether Unix seconds were used as milliseconds", protocol.Quote(text), at.UTC().Year())
 	}
 	return at, nil
 }

@@ -59,7 +59,10 @@ func TestTheScheduleOfAURL(t *testing.T) {
 		{"delay=99999999999999999999d", "error: out of range"},
 		{"delay=0s&publish_at=2030-01-02", "error: only one"},
 		{"delay=1s&delay=2s", "error: only one"},
-		{"schedule_key=k", "error: add a delay"},
+		{"schedule_key=k", "now"},
+		{"schedule_key=%0A", "now"},
+		{"publish_at=1970-01-21T20:23:06Z", "error: milliseconds"},
+		{"publish_at=1970-01-01T00:00:00-05:00", "1970-01-01T05:00:00Z/"},
 		{"delay=1s&schedule_key=", "error: 0 bytes"},
 		{"delay=1s&schedule_key=%0A", "error: not printable"},
 		{"delay=1s&schedule_key=" + strings.Repeat("k", 256), "error: 256 bytes"},
@@ -78,7 +81,8 @@ func TestTheScheduleOfAURL(t *testing.T) {
 func TestAnEventsScheduleOverridesItsBatch(t *testing.T) {
 	batch := protocol.Publish{Schedule: &protocol.Schedule{Delay: new(time.Minute)}}
 	for _, c := range []struct{ fields, alone, inBatch string }{
-		{`"schedule_key":7`, "error: add a delay", "1m0s/7"},
+		{`"schedule_key":7`, "now", "1m0s/7"},
+		{`"schedule_key":{"week":7}`, "now", "error: a string or a number"},
 		{`"id":"1"`, "now", "1m0s/"},
 		{`"delay":"","publish_at":null,"schedule_key":false`, "now", "1m0s/"},
 		{`"delay":false`, "now", "1m0s/"},

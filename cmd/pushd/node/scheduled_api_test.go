@@ -165,7 +165,7 @@ func TestSchedulingAPIStoresNothingOfABadRequest(t *testing.T) {
 		const post = "POST /v1/topics/a/events?"
 		inDays := func(n int) string { return "publish_at=" + time.Now().UTC().AddDate(0, 0, n).Format(time.RFC3339) }
 		for _, query := range []string{
-			"delay=1s&" + inDays(1), "delay=-1s", "delay=367d", inDays(367), "publish_at=9999-12-31", "delay=1s&if_match=0", "delay=1s&ack=none", "schedule_key=k",
+			"delay=1s&" + inDays(1), "delay=-1s", "delay=367d", inDays(367), "publish_at=9999-12-31", "delay=1s&if_match=0", "delay=1s&ack=none",
 		} {
 			u.send(post+query, "400 bad_request")
 		}
