@@ -70,6 +70,33 @@ func BenchmarkScaleWebhookBurst(b *testing.B) {
 	b.ReportMetric(full/tenth, "full/tenth")
 }
 
+// BenchmarkScaleWebhookHeap compares a node's live heap after PUSHD_BENCH_EVENTS (200,000) deliveries of 10 kB to 200 webhooks
+// with that after the same publishes alone. So many webhooks remember every attempt.
+func BenchmarkScaleWebhookHeap(b *testing.B) {
+	const topics, round = 200, 10_000
+	measure := func(webhooks bool) float64 {
+		p := startNode(b, "n1", openFlags...)
+		l := &scaleLoad{b: b, nodes: []*process{p}, node: p, front: p}
+		defer l.close()
+		for i := 0; webhooks && i < topics; i++ {
+			l.addCountingWebhook(fmt.Sprint("large.", i))
+		}
+		for range size(b, "PUSHD_BENCH_EVENTS", 200_000) / round {
+			bulk(b, l.nodes, round, 10_000, func(i int) string { return fmt.Sprint("large.", i%topics) })
+			if webhooks {
+				l.await("deliveries", &l.delivered, round)
+			}
+		}
+		return l.heap()
+	}
+	without, with := measure(false), measure(true)
+	b.ReportMetric(without, "without-heap-MiB")
+	b.ReportMetric(with, "with-heap-MiB")
+	if with-without > 64 {
+		b.Errorf("the deliveries left %.0f MiB, want at most 64", with-without)
+	}
+}
+
 // besideBaseline reports the CPU time that measure returns, and its ratio to that of the program PUSHD_BASELINE, if set.
 func besideBaseline(b *testing.B, measure func(*scaleLoad) float64) {
 	run := func(program string) float64 {

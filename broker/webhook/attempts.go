@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"strings"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
@@ -21,7 +22,8 @@ type logged struct {
 
 func newLogged(event *protocol.Event, url string, attempt int32, r *result) logged {
 	a := logged{
-		event: event.ID, topic: event.Topic, offset: event.Offset, at: r.at, took: r.took, status: int16(r.status),
+		event: strings.Clone(event.ID), topic: strings.Clone(event.Topic), // they point into a whole log entry
+		offset: event.Offset, at: r.at, took: r.took, status: int16(r.status),
 		attempt: attempt, reason: r.reason, url: url,
 	}
 	if r.verdict != delivered {

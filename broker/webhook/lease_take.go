@@ -202,7 +202,7 @@ func (t *taking) handOver(n *reader, it *item, c fetched, now time.Time) {
 	case isLeased(t.readers, it.Position):
 		n.PutBack(it, now.Add(leasedElsewhere).UnixMilli())
 	default:
-		it.Topic, it.Worker = c.record.Topic, t.call.Worker
+		it.Topic, it.Worker = strings.Clone(c.record.Topic), t.call.Worker // the lease outlives the record
 		for _, other := range t.readers {
 			if other != n {
 				other.Revoke(it.Position)
