@@ -46,6 +46,22 @@ func (r Registry) DeadLetters(ctx context.Context, id, after string, limit int, 
 	return b, nil
 }
 
+// EraseOrphanedDeadLetters deletes the dead letters that a deleted webhook has left. It returns no_such_webhook if there are
+// none, or if the webhook exists.
+func (r Registry) EraseOrphanedDeadLetters(ctx context.Context, id string) error {
+	current, err := r.current(ctx)
+	if err != nil {
+		return err
+	}
+	if current.Webhook(id) != nil || protocol.CheckTopic(deadTopic+id) != nil {
+		return errNoSuchWebhook(id)
+	}
+	if err := r.broker.DeleteTopic(ctx, deadTopic+id); protocol.CodeOf(err) != protocol.NoSuchTopic {
+		return err
+	}
+	return errNoSuchWebhook(id)
+}
+
 // EraseDeadLetters deletes a webhook's dead letters, including those that a redelivery has not reached.
 func (r Registry) EraseDeadLetters(ctx context.Context, id string) error {
 	w, err := r.findToAct(ctx, id)

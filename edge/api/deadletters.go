@@ -39,6 +39,24 @@ func (a webhooksAPI) eraseDeadLetters(w http.ResponseWriter, r *http.Request) er
 	return WriteDone(w, erase(r.Context(), a.Webhooks, r.PathValue("id")))
 }
 
+// orphanEraser is a [Webhooks] that can delete the dead letters of a deleted webhook.
+type orphanEraser interface {
+	EraseOrphanedDeadLetters(ctx context.Context, id string) error
+}
+
+// orOrphaned extends the authorized handler that erases dead letters to those of a deleted webhook. These have no owner, so
+// only an admin may erase them.
+func (a webhooksAPI) orOrphaned(next Handler) Handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		err := next(w, r)
+		hooks, ok := a.Webhooks.(orphanEraser)
+		if err == nil || !ok || protocol.CodeOf(err) != protocol.NoSuchWebhook || PrincipalOf(r).Require(auth.Admin, webhooksTopic) != nil {
+			return err
+		}
+		return WriteDone(w, hooks.EraseOrphanedDeadLetters(r.Context(), r.PathValue("id")))
+	}
+}
+
 // deadLetters serves GET /v1/webhooks/{id}/dead-letters?after=&limit=. Dead letters are past events, so they need hist.
 func (a webhooksAPI) deadLetters(w http.ResponseWriter, r *http.Request) error {
 	if a.registry == nil {

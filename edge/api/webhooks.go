@@ -36,6 +36,7 @@ type webhooksAPI struct {
 func WebhookRoutes(hooks Webhooks, mayRead func(maker *auth.Principal, topics []string, after string) error) []Route {
 	a := webhooksAPI{Webhooks: hooks, mayRead: mayRead}
 	a.registry, _ = hooks.(webhookRegistry)
+	deadLetters := deadLettersRoute("/{id}", a.deadLetters, a.eraseDeadLetters)
 	list := []Route{
 		{
 			Path: "", Methods: map[string]Handler{http.MethodGet: a.list, http.MethodPost: a.create},
@@ -49,7 +50,7 @@ func WebhookRoutes(hooks Webhooks, mayRead func(maker *auth.Principal, topics []
 			Path: "/{id}/attempts", Methods: On(http.MethodGet, a.attempts),
 			Options: map[string]Options{http.MethodGet: {Query: []string{"limit", "topic", "event_id", "failed"}, Ignored: []string{"after="}}},
 		},
-		deadLettersRoute("/{id}", a.deadLetters, a.eraseDeadLetters),
+		deadLetters,
 		{Path: "/{id}/dead-letters/redeliver", Methods: On(http.MethodPost, a.redeliver), Options: TakesBody(http.MethodPost, "after")},
 		{Path: "/{id}/pause", Methods: On(http.MethodPost, aboutWebhook(a, Webhooks.Pause)), Options: Takes(http.MethodPost)},
 		{Path: "/{id}/resume", Methods: On(http.MethodPost, a.resume), Options: Takes(http.MethodPost)},
@@ -67,6 +68,7 @@ func WebhookRoutes(hooks Webhooks, mayRead func(maker *auth.Principal, topics []
 			list[i].Methods[method] = a.authorized(h)
 		}
 	}
+	deadLetters.Methods[http.MethodDelete] = a.orOrphaned(deadLetters.Methods[http.MethodDelete])
 	return append(list, a.backupRoute())
 }
 

@@ -81,6 +81,9 @@ func (r policyChange) put(c *cli.Context, p *printer, inForce, policy protocol.P
 		return err
 	}
 	lost.report(c)
+	if c.IsSet("max-age") && len(r.holders) > 0 && !retention.IsDeadLetterTopic(policy.Pattern) {
+		_, _ = fmt.Fprintf(c.App.ErrWriter, "dead letters of these topics outlive --max-age; the policies '%s*' and '%s*' set their age\n", protocol.WebhookDeadPrefix, protocol.ConsumerDeadPrefix)
+	}
 	complete := retention.WithDefaults(policy)
 	warnOfResets(c, retention.WithDefaults(inForce), complete)
 	if p.format != "table" { // scripts read the defaults
