@@ -86,7 +86,7 @@ func (b *Broker) servePublish(ctx context.Context, req []byte) ([]byte, error) {
 // caller must not change the batch any more.
 func (b *batcher) submit(ctx context.Context, s *submission) ([]command.Result, error) {
 	b.awaitSpace(ctx)
-	if err := b.log.Writable(); err != nil {
+	if err := b.awaitWritable(ctx); err != nil {
 		return nil, err
 	}
 	b.mu.Lock()

@@ -25,3 +25,25 @@ func (b *batcher) awaitSpace(ctx context.Context) {
 		}
 	}
 }
+
+// handOverPatience is the longest that a publish waits for a leader with a full disk to hand its partition over.
+const handOverPatience = 2 * time.Second
+
+// awaitWritable returns an error if this node's disk is full. Backlogs may fill it while a quorum has room. Another replica
+// then takes over, so the error is [ErrNotLeader], after which the publish is retried.
+func (b *batcher) awaitWritable(ctx context.Context) error {
+	err := b.log.Writable()
+	log, ok := b.log.(QuorumDiskLog)
+	if err == nil || !ok {
+		return err
+	}
+	for began := time.Now(); err != nil && time.Since(began) < handOverPatience; err = log.Writable() {
+		if !log.IsLeader() {
+			return ErrNotLeader
+		}
+		if free, minimum := log.QuorumSpace(); minimum == 0 || free < minimum+minimum/10 || !Pause(ctx, retryPause) {
+			break
+		}
+	}
+	return err
+}

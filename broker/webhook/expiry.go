@@ -22,6 +22,7 @@ type expirer struct {
 	lead     *leadership
 	policies *catalog.Catalog // shared by the scans, so that they do not keep many versions of the catalog alive
 	running  bool
+	began    time.Time // of the leadership
 	next     time.Time // of the next pass
 	warned   time.Time // when a failure was last logged; belongs to the running pass
 	queued   usage     // lengths of the readers' removed lists
@@ -254,21 +255,23 @@ func (x *expirer) noteRemovals() {
 				it.Removed = true // the response decides
 			} else if n.Owes(at.Position, at.Topic) && !n.scan.covers(at) {
 				n.endpoint.lost = loss{x.d.now(), at.Topic}
-				x.queue(n, at)
+				if n.salvages(at.Topic) {
+					x.queue(n, at)
+				}
 			}
 		}
 	}
 }
 
-// queue adds a removed event to those that await their dead letter. If the owner's share of the queue or the disk is
-// full, only the gap is reported. d.mu is held.
+// queue adds a removed event to those that await their dead letter. If the owner's share of the queue is full, only the
+// gap is reported. d.mu is held.
 func (x *expirer) queue(n *reader, at broker.Place) {
 	if len(n.removed) == 0 {
 		if n.removedFor = n.endpoint.hook.Spec.Owner; n.leases != nil {
 			n.removedFor = n.endpoint.hook.ID // each consumer has a share of its own
 		}
 	}
-	if !n.ended && x.queued.allows(n.removedFor, maxSalvaged) && !retention.IsDeadLetterTopic(at.Topic) && n.salvages(at.Topic) {
+	if !n.ended && x.queued.allows(n.removedFor, maxSalvaged) && !retention.IsDeadLetterTopic(at.Topic) {
 		n.removed = append(n.removed, at)
 		x.lead.active[n] = true
 		x.queued.add(n.removedFor, 1)

@@ -14,6 +14,9 @@ import (
 // fails. They may have aged while the cluster was stopped.
 const startGrace = 10 * time.Minute
 
+// spaceKnownAfter is how long a new leader may need to learn the free space of the other replicas.
+const spaceKnownAfter = 2 * time.Second
+
 // ownAge returns the webhook's max_age if it applies to the reader's backlog, and otherwise 0. It counts from the
 // registration or replay at the earliest, which may ask for older events. d.mu is held.
 func (n *reader) ownAge(now time.Time) time.Duration {
@@ -88,7 +91,7 @@ func (x *expirer) mayCopy(c ageClass) bool {
 	case !broker.ExpiryOf(x.partition()).Trims():
 		return true
 	case c.byDefault || c.topic != "":
-		return x.lead.space().CopiesByDefault
+		return x.lead.space().CopiesByDefault && time.Since(x.began) >= spaceKnownAfter
 	}
 	return x.lead.space().Copies
 }

@@ -57,7 +57,7 @@ func (d *Dispatcher) newLeadership(partition uint16, term uint64) *leadership {
 	}
 	l.urgent = make(chan struct{}, 1)
 	l.backlogs.hung = map[string]string{}
-	l.expirer = expirer{d: d, lead: l}
+	l.expirer = expirer{d: d, lead: l, began: time.Now()}
 	l.ctx, l.cancel = context.WithCancel(d.running)
 	return l
 }

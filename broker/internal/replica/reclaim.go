@@ -97,7 +97,7 @@ func (r *Reclaimer) turn(now time.Time) (more bool) {
 	r.partition.update(paced, r.partition.advanceReleases)
 	compacted, compactErr := r.compactOne(now)
 	erasing, eraseErr := r.eraser.step(r, now)
-	err := errors.Join(sealErr, compactErr, eraseErr, r.dropReplaced(now))
+	err := errors.Join(sealErr, compactErr, eraseErr, r.endLarge(), r.dropReplaced(now))
 	if err != nil {
 		r.failedAt = now
 	}
@@ -115,16 +115,46 @@ func (r *Reclaimer) space() (free, minimum int64) {
 	return free, minimum
 }
 
+// largestSegment returns the size up to which a segment's copy will fit once backlogs have made the disk short. It is below
+// that of a full segment only on a small disk.
+func (r *Reclaimer) largestSegment() int64 {
+	if !r.partition.Policies().Trims() {
+		return math.MaxInt64
+	}
+	free, minimum := r.space()
+	return max(minimum/4, free/16, compactMargin)
+}
+
+// endLarge ends the active segment at [Reclaimer.largestSegment].
+func (r *Reclaimer) endLarge() error {
+	p, largest := r.partition, r.largestSegment()
+	active := p.growing()
+	if active == nil || largest >= 2*mergedBytes {
+		return nil
+	}
+	p.mu.Lock()
+	large := p.hasSegment(active) && active == p.segments[len(p.segments)-1] && active.Size >= largest
+	if large {
+		active.End()
+	}
+	p.mu.Unlock()
+	if !large {
+		return nil
+	}
+	return r.snapshot() // it begins the next segment
+}
+
 // compactOne compacts one segment or merges two. The fuller the disk, the less garbage is worth a copy.
 func (r *Reclaimer) compactOne(now time.Time) (done bool, err error) {
 	free, minimum := r.space()
 	if free < 2*minimum {
 		r.tightAt = now
 	}
+	part, least := int64(8), min(leastGarbage, r.largestSegment()/8)
 	if now.Sub(r.tightAt) >= pressureKeep {
 		early := free < 4*minimum && r.partition.Policies().Trims() // garbage gives way before any backlog does
 		list := r.cheapest(func(s *segment.Segment) bool {
-			return s.Wasteful(compactBelow) || early && s.Sealed() && s.Size-s.LiveBytes >= max(s.Size/4, leastGarbage)
+			return s.Wasteful(compactBelow) || early && s.Sealed() && s.Size-s.LiveBytes >= max(s.Size/4, least)
 		})
 		if list == nil {
 			list = r.smallNeighbours()
@@ -134,7 +164,6 @@ func (r *Reclaimer) compactOne(now time.Time) (done bool, err error) {
 		}
 		return true, r.rewrite(now, list...)
 	}
-	part, least := int64(8), int64(leastGarbage)
 	if r.log.Writable() != nil {
 		part, least = 64, 256<<10
 	}
@@ -166,13 +195,14 @@ func (r *Reclaimer) cheapest(worth func(*segment.Segment) bool) (list []*segment
 // their number would grow with time. A segment absorbs only a successor of at least half its size, so an event is
 // copied a logarithmic number of times.
 func (r *Reclaimer) smallNeighbours() []*segment.Segment {
+	largest := min(mergedBytes, r.largestSegment())
 	r.partition.mu.RLock()
 	defer r.partition.mu.RUnlock()
 	all := r.partition.segments
 	usable := func(s *segment.Segment) bool { return s.Sealed() && s.Live > 0 && !s.Damaged.Load() }
 	for i := 1; len(all) > mergeAbove && i < len(all)-1; i++ {
 		a, b := all[i-1], all[i]
-		if usable(a) && usable(b) && a.Size <= 2*b.Size && a.Size+b.Size <= mergedBytes && b.Final-a.First < math.MaxUint32 {
+		if usable(a) && usable(b) && a.Size <= 2*b.Size && a.Size+b.Size <= largest && b.Final-a.First < math.MaxUint32 {
 			return []*segment.Segment{a, b}
 		}
 	}

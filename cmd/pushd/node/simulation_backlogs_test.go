@@ -107,16 +107,17 @@ func (h *backlogHistory) play() {
 }
 
 func (h *backlogHistory) publish() {
+	h.Note("after %v, %s", h.elapsed, h.describeSpace())
 	for _, s := range h.streams {
 		err := h.offer(s.reader.prefix, s.topics, s.events, h.eventBytes)
 		if err != nil && (s.reader.kind != abandonedConsumer || protocol.CodeOf(err) != protocol.BacklogFull) {
-			h.Fatalf("after %v, a topic of the %s: %v\n%s", h.elapsed, s.reader.kind, err, h.warnings())
+			h.Fatalf("after %v, a topic of the %s: %v\n%s\n%s", h.elapsed, s.reader.kind, err, h.describeSpace(), h.warnings())
 		}
 	}
 	h.runWorker(h.worked)
-	time.Sleep(spaceWithin / 2)
+	time.Sleep(time.Second)
 	h.wasShort = h.wasShort || slices.ContainsFunc(h.stuck, h.isNamedAsLargest)
-	time.Sleep(spaceWithin / 2)
+	time.Sleep(spaceWithin)
 	h.readReports()
 }
 

@@ -136,6 +136,15 @@ func (c *finiteCluster) leave(minimums float64) {
 	}
 }
 
+func (c *finiteCluster) describeSpace() string {
+	var minimums []float64
+	for _, v := range c.volumes {
+		free, total := v.space()
+		minimums = append(minimums, 10*float64(free)/float64(total))
+	}
+	return fmt.Sprintf("the disks have %.1f times their minimum free", minimums)
+}
+
 func (c *finiteCluster) removeForeignFiles() {
 	for _, v := range c.volumes {
 		v.change(func() { v.foreign = 0 })
@@ -179,7 +188,7 @@ func (c *finiteCluster) warnings() string {
 // offer publishes events without a retry, over so many topics below a prefix, or else each to a new one. It returns the
 // last refusal.
 func (c *finiteCluster) offer(prefix string, topics, events, bytes int) (refusal error) {
-	data := make([]byte, bytes)
+	data := []byte(strings.Repeat("x", bytes))
 	for events > 0 {
 		batch := make([]protocol.Publish, min(events, 1000, max(1, mib/2/bytes)))
 		for i := range batch {
@@ -188,7 +197,7 @@ func (c *finiteCluster) offer(prefix string, topics, events, bytes int) (refusal
 			if topics > 0 {
 				topic %= topics
 			}
-			batch[i].Event = protocol.Event{Topic: fmt.Sprint(prefix, ".", topic), ID: fmt.Sprint(c.serial), Data: data}
+			batch[i].Event = protocol.Event{Topic: fmt.Sprint(prefix, ".", topic), ID: fmt.Sprint(c.serial), ContentType: "text/plain", Data: data}
 		}
 		for i, r := range c.node(c.chance.IntN(simFounders)).broker.PublishBatch(c.Context(), batch) {
 			if r.Err != nil {
