@@ -59,6 +59,7 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Res
 	if err = s.restoreConsumers(ctx); !o.NoWebhooks {
 		err = errors.Join(err, s.restoreWebhooks(ctx))
 	}
+	err = errors.Join(err, s.resumePresenceLogs(ctx))
 	pending := s.schedule.Pending()
 	if err == nil {
 		err = s.restoreScheduled(ctx, pending)
@@ -76,6 +77,7 @@ type restorer struct {
 	options     RestoreOptions
 	report      RestoreReport
 	events      restore
+	policies    []protocol.Policy     // of the snapshot
 	revocations []protocol.Revocation // not sent yet
 	webhooks    []*protocol.WebhookBackup
 	consumers   []*protocol.ConsumerBackup
@@ -83,8 +85,7 @@ type restorer struct {
 	ownsState   map[string]bool // by state topic, once known: the cluster has its own
 
 	// For a restore of some topics.
-	policies   []protocol.Policy // of the snapshot
-	hasDevices map[string]bool   // in the cluster, by topic; nil until the first devices are restored
+	hasDevices map[string]bool // in the cluster, by topic; nil until the first devices are restored
 }
 
 func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
@@ -102,10 +103,9 @@ func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
 	}
 	switch all := len(s.options.Topics) == 0; {
 	case p.Head != nil:
-		if s.events.id = restoreID(p.Head); all {
+		if s.events.id, s.policies = restoreID(p.Head), p.Head.Policies; all {
 			return s.admin.restorePolicies(ctx, p.Head.Policies)
 		}
-		s.policies = p.Head.Policies
 	case p.Revocation != nil && all:
 		s.revocations = append(s.revocations, *p.Revocation)
 	case p.Webhook != nil && all:

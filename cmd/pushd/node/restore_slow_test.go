@@ -1,0 +1,82 @@
+package node
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/client"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// slowLink delivers a backup at a pace per byte.
+type slowLink struct {
+	io.Reader
+	pace time.Duration
+}
+
+func (l slowLink) Read(p []byte) (int, error) {
+	n, err := l.Reader.Read(p[:min(len(p), 4096)])
+	time.Sleep(time.Duration(n) * l.pace)
+	return n, err
+}
+
+// joinRoom adds a member to room.1 until the nodes stop.
+func (c *finiteCluster) joinRoom(member string) {
+	request, err := http.NewRequestWithContext(c.Context(), http.MethodGet, c.node(0).ClientURL()+"/v1/topics/room.1/events?presence=1&member="+member, nil)
+	c.must(err)
+	request.Header.Set("Accept", "text/event-stream")
+	response, err := (&http.Client{Transport: c.outsider().Transport}).Do(request)
+	c.must(err)
+	c.Cleanup(func() { _ = response.Body.Close() })
+	time.Sleep(3 * time.Second)
+}
+
+func TestASlowRestoreKeepsPresenceLogsJobsAndPendingEvents(t *testing.T) {
+	for name, interrupted := range map[string]bool{"whole": false, "resumed": true} {
+		t.Run(name, func(t *testing.T) {
+			onSmallVolumes(t, 1, func(c *finiteCluster) {
+				ctx, admin := c.Context(), c.api.Admin()
+				c.putPolicy(protocol.Policy{Pattern: "room.*", Presence: "log"})
+				c.joinRoom("ann")
+				c.must(c.offer("app.jobs", 1, 4000, 100))
+				consumer := c.addReader(abandonedConsumer, "jobs")
+				c.addReader(pausedWebhook, "jobs")
+				c.must(c.offer("app.jobs", 1, 10, 100))
+				_, err := c.api.PublishBatch(ctx, []client.Event{{Topic: "later", Delay: time.Hour}})
+				c.must(err)
+				c.joinRoom("bob")
+				var saved bytes.Buffer
+				_, err = admin.Backup(ctx, &saved, client.BackupOptions{Consumers: true, Webhooks: true, WebhookSecrets: true})
+				c.must(err)
+				sorted, err := wire.SortSnapshot(io.NewSectionReader(bytes.NewReader(saved.Bytes()), 0, int64(saved.Len())))
+				c.must(err)
+				backup, err := io.ReadAll(sorted)
+				c.must(err)
+
+				c.restartAhead(0, false)
+				time.Sleep(5 * time.Second)
+				if interrupted {
+					if _, err := admin.Restore(ctx, bytes.NewBuffer(backup[:len(backup)/2]), client.RestoreOptions{}); err == nil {
+						t.Fatal("half of the backup was restored without an error")
+					}
+				}
+				report, err := admin.Restore(ctx, slowLink{bytes.NewReader(backup), 30 * time.Second / time.Duration(len(backup))}, client.RestoreOptions{})
+				if err != nil || report.Retimed != 0 || report.Webhooks != 1 || report.Scheduled != 1 {
+					t.Fatalf("got %+v and %v, want everything with its time", report, err)
+				}
+				if got := c.lagOf(consumer); got != 10 {
+					t.Errorf("got %d jobs, want the 10 unfinished ones", got)
+				}
+				c.within(30*time.Second, "the end of the presence log", func() bool {
+					page, err := c.api.History(ctx, []string{"$presence.room.1"}, "-1", 1)
+					return err == nil && len(page.Events) == 1 && strings.HasSuffix(page.Events[0].Type, "vacated")
+				})
+			})
+		})
+	}
+}
