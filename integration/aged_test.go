@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -19,7 +20,7 @@ import (
 // snapshot, partition snapshots, an expired and a compacted segment, policies above and below the defaults, a deleted
 // policy, a deleted topic, and webhooks with a backlog and pending retries. It is built through the HTTP API with
 // default settings, so the program of any release can be aged. Releases that have them add senders, topic ends,
-// revocations, webhook owners, a split, consumers with jobs in every state, held backlogs, and devices.
+// revocations, webhook owners, a split, consumers with jobs in every state, held backlogs, devices and pending events.
 
 // aged records what an aged cluster must still hold.
 type aged struct {
@@ -36,6 +37,10 @@ type aged struct {
 	Consumers map[string]agedConsumer `json:"consumers,omitempty"` // by name
 	Holds     map[string]agedHold     `json:"holds,omitempty"`     // by consumer
 	Devices   map[string]any          `json:"devices,omitempty"`   // lists, by request
+
+	Pending       []string  `json:"pending,omitempty"`         // ids of scheduled events
+	Due           time.Time `json:"due,omitzero"`              // of all of them
+	HeldByWebhook uint64    `json:"held_by_webhook,omitempty"` // events
 
 	senderToken string // has a sub; for nodes with authentication
 }
@@ -129,6 +134,9 @@ func (a *aged) storeFeatures(p *process, release, stage string) {
 	}
 	if isLater(release, lastWithoutWebPush) {
 		a.storeDevices(p, stage)
+	}
+	if isLater(release, lastWithoutSchedules) {
+		a.storePending(p, stage)
 	}
 }
 
@@ -252,6 +260,7 @@ func (a *aged) wantWhole(nodes []*process, r *receiver) {
 		}
 		a.wantApplications(p)
 		a.wantPurgedGap(p)
+		a.wantPending(p)
 		page := p.newest("topic=aged.users.*&after=" + a.Cursor)
 		if old := slices.ContainsFunc(page.Events, func(e wire.Envelope) bool { return e.Offset != 4 }); old || len(page.Events) != agedUsers || len(page.Gaps) > 0 {
 			t.Errorf("%s: got %v and gaps %v after the old cursor, want offset 4 of %d topics", p.name, rangesOf(p, page.Events), page.Gaps, agedUsers)

@@ -13,7 +13,7 @@ import (
 )
 
 // releases are the released commits, oldest first. Each has a directory in testdata/releases.
-var releases = []string{"b280477", "8493560", "4e345d1", "94d3906", "6d734e00", "55aca037"}
+var releases = []string{"b280477", "8493560", "4e345d1", "94d3906", "6d734e00", "55aca037", "2086b73d"}
 
 var writeRelease = flag.String("write-release", "", "build this commit and record its data set in testdata/releases")
 
@@ -56,6 +56,7 @@ func TestTheDataOfEveryReleaseOpensWhole(t *testing.T) {
 			history.wantRestoredJobs(fresh)
 			history.wantHolds(fresh)
 			history.wantDevices(fresh)
+			history.wantPending(fresh)
 		})
 	}
 }

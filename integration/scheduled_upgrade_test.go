@@ -8,9 +8,6 @@ import (
 	"testing"
 )
 
-// lastWithoutSchedules is the last release that has no scheduled events.
-const lastWithoutSchedules = "55aca037"
-
 func TestScheduledEventsWaitForTheLastReleasedNode(t *testing.T) {
 	const events, cancel = "/v1/topics/later/events", "/v1/topics/later/scheduled?schedule_key=distant"
 	nodes := startRelease(t, lastWithoutSchedules, "")
