@@ -84,7 +84,7 @@ func (h *backlogHistory) play() {
 		switch n := h.chance.IntN(30); {
 		case n == 0:
 			h.restartOnFullDisks(step)
-		case n < 4:
+		case n < 20:
 			h.stopFor(step)
 		default:
 			h.runFor(step)

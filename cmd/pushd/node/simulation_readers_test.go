@@ -52,7 +52,9 @@ type accountedReader struct {
 	accepted    []eventAt
 	finished    map[eventAt]bool // delivered, or seen as a dead letter
 	gaps        map[protocol.Gap]bool
-	lostLetters int // that were removed, with a gap, before the test read them
+	unnamed     map[[2]uint64]bool // gaps of one event whose topic is unknown, by partition and position
+	lastLetter  uint64             // offset in the dead-letter topic
+	lostLetters int                // that were removed, with a gap, before the test read them
 }
 
 func (r *accountedReader) note(change func()) {
@@ -89,7 +91,7 @@ func (r *accountedReader) missing() (all, silent int) {
 			silent++
 		}
 	}
-	return all, max(0, silent-r.lostLetters)
+	return all, max(0, silent-r.lostLetters-len(r.unnamed))
 }
 
 // addReader registers a reader, with default settings, for the topics below app.GROUP.
@@ -97,7 +99,7 @@ func (c *finiteCluster) addReader(kind readerKind, group string) *accountedReade
 	c.Helper()
 	r := &accountedReader{
 		kind: kind, prefix: "app." + group, id: fmt.Sprint("reader", len(c.readers)), status: http.StatusOK,
-		finished: map[eventAt]bool{}, gaps: map[protocol.Gap]bool{},
+		finished: map[eventAt]bool{}, gaps: map[protocol.Gap]bool{}, unnamed: map[[2]uint64]bool{},
 	}
 	c.readers = append(c.readers, r)
 	topics := []string{r.prefix + ".*"}
@@ -146,20 +148,25 @@ func (c *finiteCluster) readReports() {
 }
 
 func (r *accountedReader) takeReports(page client.Page) {
-	for _, e := range page.Events {
-		var state struct {
-			Webhook, Consumer string
-			Gap               *protocol.Gap
-		}
-		if strings.HasSuffix(e.Topic, ".dead."+r.id) {
-			r.finished[parseEventAt(func(name string) string { return e.Headers["pushd-dead-"+name] })] = true
-		} else if json.Unmarshal(e.Data, &state) == nil && state.Webhook+state.Consumer == r.id && state.Gap != nil {
-			r.gaps[*state.Gap] = true
+	for _, g := range page.Gaps {
+		if g.Topic == protocol.WebhookDeadPrefix+r.id && g.To > r.lastLetter {
+			r.lostLetters, r.lastLetter = r.lostLetters+int(g.To-r.lastLetter), g.To
 		}
 	}
-	for _, g := range page.Gaps {
-		if g.Topic == protocol.WebhookDeadPrefix+r.id {
-			r.lostLetters += int(g.To - g.From + 1)
+	for _, e := range page.Events {
+		var state struct {
+			Webhook, Consumer   string
+			Gap                 *protocol.Gap
+			Partition, Position uint64
+		}
+		switch {
+		case strings.HasSuffix(e.Topic, ".dead."+r.id):
+			r.finished[parseEventAt(func(name string) string { return e.Headers["pushd-dead-"+name] })], r.lastLetter = true, e.Offset
+		case !strings.HasSuffix(e.Type, ".gap") || json.Unmarshal(e.Data, &state) != nil || state.Webhook+state.Consumer != r.id:
+		case state.Gap != nil:
+			r.gaps[*state.Gap] = true
+		default:
+			r.unnamed[[2]uint64{state.Partition, state.Position}] = true
 		}
 	}
 }
@@ -197,6 +204,7 @@ func (c *finiteCluster) catchUp(r *accountedReader) (lost int) {
 		c.readReports()
 		lost, silent := r.missing()
 		if lag == 0 && silent == 0 {
+			c.Logf("the %s lost %d of %d events; %d gaps name no topic, and %d dead letters were cut", r.kind, lost, len(r.accepted), len(r.unnamed), r.lostLetters)
 			return lost
 		}
 		if time.Since(began) > 2*time.Minute {
