@@ -65,7 +65,7 @@ func TestMalformedVariablesAreLoggedWithoutSecrets(t *testing.T) {
 		{"OTEL_EXPORTER_OTLP_HEADERS", "Authorization: Basic secret==", "name=value"},
 		{"OTEL_EXPORTER_OTLP_TRACES_HEADERS", "Key=secret%", "name=value"},
 		{"OTEL_EXPORTER_OTLP_ENDPOINT", "http://me:secret@[", "OTEL_"},
-		{"OTEL_TRACES_SAMPLER", "sometimes", "sometimes"},
+		{"OTEL_TRACES_SAMPLER", "sometimes", "unsupported sampler"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Setenv(c.name, c.value)
