@@ -59,7 +59,7 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Res
 	if err = s.restoreConsumers(ctx); !o.NoWebhooks {
 		err = errors.Join(err, s.restoreWebhooks(ctx))
 	}
-	err = errors.Join(err, s.resumePresenceLogs(ctx))
+	err = s.finishPresenceLogs(ctx, err)
 	pending := s.schedule.Pending()
 	if err == nil {
 		err = s.restoreScheduled(ctx, pending)
@@ -89,6 +89,9 @@ type restorer struct {
 }
 
 func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
+	if p.Head != nil {
+		s.policies = p.Head.Policies
+	}
 	if p.Event != nil {
 		s.schedule.Add(p)
 	}
@@ -103,8 +106,8 @@ func (s *restorer) add(ctx context.Context, p wire.SnapshotPart) error {
 	}
 	switch all := len(s.options.Topics) == 0; {
 	case p.Head != nil:
-		if s.events.id, s.policies = restoreID(p.Head), p.Head.Policies; all {
-			return s.admin.restorePolicies(ctx, p.Head.Policies)
+		if s.events.id = restoreID(p.Head); all {
+			return errors.Join(s.suspendPresenceLogs(ctx), s.admin.restorePolicies(ctx, p.Head.Policies))
 		}
 	case p.Revocation != nil && all:
 		s.revocations = append(s.revocations, *p.Revocation)

@@ -37,7 +37,7 @@ func (c *finiteCluster) joinRoom(member string) {
 }
 
 func TestASlowRestoreKeepsPresenceLogsJobsAndPendingEvents(t *testing.T) {
-	for name, interrupted := range map[string]bool{"whole": false, "resumed": true} {
+	for _, name := range []string{"new", "provisioned", "resumed"} {
 		t.Run(name, func(t *testing.T) {
 			onSmallVolumes(t, 1, func(c *finiteCluster) {
 				ctx, admin := c.Context(), c.api.Admin()
@@ -60,7 +60,10 @@ func TestASlowRestoreKeepsPresenceLogsJobsAndPendingEvents(t *testing.T) {
 
 				c.restartAhead(0, false)
 				time.Sleep(5 * time.Second)
-				if interrupted {
+				switch name {
+				case "provisioned":
+					c.putPolicy(protocol.Policy{Pattern: "room.*", Presence: "log"})
+				case "resumed":
 					if _, err := admin.Restore(ctx, bytes.NewBuffer(backup[:len(backup)/2]), client.RestoreOptions{}); err == nil {
 						t.Fatal("half of the backup was restored without an error")
 					}
