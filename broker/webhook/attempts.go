@@ -3,28 +3,29 @@ package webhook
 import (
 	"strings"
 	"time"
+	"unique"
 
 	"github.com/pushd/pushd/protocol"
 )
 
 // logged is one attempt as it is remembered. It is small, since there are many.
 type logged struct {
-	event, topic, reason string
-	url                  string // the URL that was called
-	response             string // the beginning of the answer, if that was no success
-	offset               uint64
-	at                   time.Time
-	next                 int64 // milliseconds since 1970; 0: none
-	took                 time.Duration
-	attempt              int32
-	status               int16
+	event, reason string
+	topic, url    unique.Handle[string] // the URL is the one that was called
+	response      string                // the beginning of the answer, if that was no success
+	offset        uint64
+	at            int64 // nanoseconds since 1970
+	next          int64 // milliseconds since 1970; 0: none
+	took          time.Duration
+	attempt       int32
+	status        int16
 }
 
 func newLogged(event *protocol.Event, url string, attempt int32, r *result) logged {
 	a := logged{
-		event: strings.Clone(event.ID), topic: strings.Clone(event.Topic), // they point into a whole log entry
-		offset: event.Offset, at: r.at, took: r.took, status: int16(r.status),
-		attempt: attempt, reason: r.reason, url: url,
+		event: strings.Clone(event.ID), topic: unique.Make(event.Topic), // copies, since both point into a whole log entry
+		offset: event.Offset, at: r.at.UnixNano(), took: r.took, status: int16(r.status),
+		attempt: attempt, reason: r.reason, url: unique.Make(url),
 	}
 	if r.verdict != delivered {
 		a.response = shorten(string(r.body), loggedAnswer)
@@ -66,12 +67,12 @@ func (l *attemptLog) newest(q *protocol.WebhookAttemptQuery) []protocol.WebhookA
 }
 
 func (a *logged) wanted(q *protocol.WebhookAttemptQuery) bool {
-	return (q.Topic == "" || q.Topic == a.topic) && (q.EventID == "" || q.EventID == a.event) && !(q.Failed && a.status/100 == 2)
+	return (q.Topic == "" || q.Topic == a.topic.Value()) && (q.EventID == "" || q.EventID == a.event) && !(q.Failed && a.status/100 == 2)
 }
 
 func (a *logged) answer() protocol.WebhookAttempt {
 	w := protocol.WebhookAttempt{
-		URL: a.url, EventID: a.event, Topic: a.topic, Offset: a.offset, Attempt: int(a.attempt), Time: a.at.UTC(),
+		URL: a.url.Value(), EventID: a.event, Topic: a.topic.Value(), Offset: a.offset, Attempt: int(a.attempt), Time: time.Unix(0, a.at).UTC(),
 		Error: a.reason, Response: a.response, DurationMS: a.took.Milliseconds(),
 	}
 	if a.status != 0 {
