@@ -57,7 +57,7 @@ func (n *Controller) cutOff() error {
 			electing = electing || n.reachesHalf(replicas)
 		}
 	}
-	if remote {
+	if remote && !electing { // replicas that cannot elect among nodes that gossip reaches point to the peer port
 		n.readiness.leaderless.Store(nil)
 		return nil
 	}
