@@ -12,7 +12,7 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// notableBytes is what a reader must hold in a partition to be named before the disk is short.
+// notableBytes is what a reader must hold in a partition to be named while it works, or before the disk is short.
 const notableBytes = 16 << 20
 
 // space returns what gives way in the partition.
@@ -35,7 +35,8 @@ func (d *Dispatcher) spaceWarning() string {
 	for _, l := range d.led {
 		s := l.space()
 		for name, bytes := range s.Held {
-			if bytes >= notableBytes || bytes > 0 && s.Level >= space.Short {
+			e := d.endpoints[name]
+			if bytes >= notableBytes || bytes > 0 && s.Level >= space.Short && (e == nil || !e.working()) {
 				held[name] += bytes
 			}
 		}
@@ -48,7 +49,7 @@ func (d *Dispatcher) spaceWarning() string {
 	if what == "" {
 		return ""
 	}
-	return fmt.Sprintf("free space is low, and %s the most disk space of any backlog (%.1f MiB); add disk space, %s", what, float64(held[name])/(1<<20), remedy)
+	return fmt.Sprintf("free space is low, and %s the most disk space of any backlog that this node leads (%.1f MiB); add disk space, %s", what, float64(held[name])/(1<<20), remedy)
 }
 
 // describeHeld explains a key of [replica.Space.Held]. It returns "" for a reader that was just deleted. d.mu is held.
@@ -58,8 +59,10 @@ func (d *Dispatcher) describeHeld(name string) (what, remedy string) {
 			return fmt.Sprintf("the dead letters of %s %s hold", noun, id), fmt.Sprintf("or run 'pushctl %ss erase-dead-letters %s'", noun, id)
 		}
 	}
-	if e := d.endpoints[name]; e != nil {
-		return titleOf(e.hook) + " holds", "let it catch up, delete it, or lower the age of its topics with 'pushctl policies set --max-age'"
+	e := d.endpoints[name]
+	if e == nil {
+		return "", ""
 	}
-	return "", ""
+	remedy = "let it catch up, delete it, or lower the age of its topics with 'pushctl policies set --max-age'"
+	return titleOf(e.hook) + " holds", remedy + " and then erase its dead letters"
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/space"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/retention"
 )
@@ -96,11 +97,11 @@ func (x *expirer) mayCopy(c ageClass) bool {
 	return x.lead.space().Copies
 }
 
-// rest follows a round of dead letters, and leaves publishers at least as much time as it took. On a short disk it also
+// rest follows a round of dead letters, and leaves publishers at least as much time as it took. While space is low it also
 // lets trims and compaction keep up. Events that are not held cannot wait.
 func (x *expirer) rest(took time.Duration) {
 	view := broker.ExpiryOf(x.partition())
-	if short, _ := view.Pressure(); short {
+	if x.lead.space().Level > space.Ample {
 		took = max(took, expiryPeriod)
 	}
 	if view.Trims() {

@@ -124,11 +124,15 @@ func (n *reader) expiryMargin(age time.Duration) time.Duration {
 	if n.scan.held && n.until == 0 {
 		return 0
 	}
-	e := n.endpoint
-	if e.active() && e.failing == 0 || e.pull != nil && time.Since(e.pull.lastTake) < workingMargin {
+	if n.endpoint.working() {
 		return min(age/marginShare, workingMargin)
 	}
 	return min(age/marginShare, maxMargin)
+}
+
+// working reports whether an endpoint accepts requests, or a consumer has had a recent pull.
+func (e *endpoint) working() bool {
+	return e.active() && e.failing == 0 || e.pull != nil && time.Since(e.pull.lastTake) < workingMargin
 }
 
 // dueRanges lists the parts of the backlog that are within the expiry margin and have not been scanned. It forgets the

@@ -199,6 +199,7 @@ func TestAWebhooksMaxAgeSkipsNoEventThatAPolicyKeeps(t *testing.T) {
 		id := h.create(protocol.WebhookSpec{Ordering: orderingOrdered}).ID
 		h.pause(id)
 		h.publishMany("a", 200)
+		time.Sleep(time.Second)
 		h.jumpTo(5 * day)
 		h.resume(id)
 		time.Sleep(5 * time.Second)

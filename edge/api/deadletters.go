@@ -39,8 +39,8 @@ func (a webhooksAPI) eraseDeadLetters(w http.ResponseWriter, r *http.Request) er
 	return WriteDone(w, erase(r.Context(), a.Webhooks, r.PathValue("id")))
 }
 
-// orphanEraser is a [Webhooks] that can delete the dead letters of a deleted webhook.
-type orphanEraser interface {
+// OrphanEraser is a [Webhooks] that can delete the dead letters of a deleted webhook.
+type OrphanEraser interface {
 	EraseOrphanedDeadLetters(ctx context.Context, id string) error
 }
 
@@ -49,7 +49,7 @@ type orphanEraser interface {
 func (a webhooksAPI) orOrphaned(next Handler) Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		err := next(w, r)
-		hooks, ok := a.Webhooks.(orphanEraser)
+		hooks, ok := a.Webhooks.(OrphanEraser)
 		if err == nil || !ok || protocol.CodeOf(err) != protocol.NoSuchWebhook || PrincipalOf(r).Require(auth.Admin, webhooksTopic) != nil {
 			return err
 		}

@@ -47,9 +47,10 @@ func (p *Replica) NoteSpace(free, minimum int64) {
 
 // Space returns what gives way now.
 func (p *Replica) Space() Space {
+	partitions := len(p.catalog().Partitions)
 	p.space.mu.Lock()
 	defer p.space.mu.Unlock()
-	return Space{space.Decide(p.space.pressure), p.space.held}
+	return Space{space.Decide(p.space.pressure, partitions), p.space.held}
 }
 
 // NoteHeld sets [Space.Held].

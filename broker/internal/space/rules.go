@@ -52,8 +52,8 @@ type Rules struct {
 	DeadLetters, AllDeadLetters uint64
 }
 
-// Decide returns the rules for a pressure.
-func Decide(p Pressure) Rules {
+// Decide returns the rules for one of some partitions, which may all share a disk.
+func Decide(p Pressure, partitions int) Rules {
 	r := Rules{Level: p.Level, LargeBacklog: Unlimited, CopiesByDefault: true, Copies: true, DeadLetters: Unlimited, AllDeadLetters: Unlimited}
 	if p.Level >= Tight {
 		r.LargeBacklog, r.DeadLetters = retention.DefaultBytes, retention.DefaultBytes
@@ -69,7 +69,7 @@ func Decide(p Pressure) Rules {
 		r.Copies = false
 	}
 	if p.NearlyFullFor >= FullGrace {
-		r.LargeBacklog, r.AllDeadLetters = 0, min(r.AllDeadLetters, uint64(p.Minimum/4))
+		r.LargeBacklog, r.AllDeadLetters = 0, min(r.AllDeadLetters, uint64(p.Minimum/4)/uint64(max(1, partitions)))
 		r.Expires = p.Level == Full || p.NearlyFullFor >= jobGrace
 	}
 	return r

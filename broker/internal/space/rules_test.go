@@ -17,8 +17,8 @@ func TestLessSpaceOrMoreTimeNeverSparesMore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		free, ms := rapid.Int64Range(0, 40).Draw(t, "tenths"), rapid.Int64Range(0, 12_000).Draw(t, "ms")
 		less, longer := rapid.Int64Range(0, free).Draw(t, "less"), rapid.Int64Range(ms, 1e9).Draw(t, "longer")
-		a := Decide(lasting(time.Duration(ms)*time.Millisecond, free*minimum/10))
-		b := Decide(lasting(time.Duration(longer)*time.Millisecond, less*minimum/10))
+		a := Decide(lasting(time.Duration(ms)*time.Millisecond, free*minimum/10), 1)
+		b := Decide(lasting(time.Duration(longer)*time.Millisecond, less*minimum/10), 1)
 		if b.LargeBacklog > a.LargeBacklog || b.AllDeadLetters > a.AllDeadLetters || a.Refuses && !b.Refuses || a.Expires && !b.Expires {
 			t.Errorf("got %+v after %+v", b, a)
 		}
@@ -29,7 +29,7 @@ func TestLessSpaceOrMoreTimeNeverSparesMore(t *testing.T) {
 }
 
 func TestAnInterruptedShortageBeginsAgain(t *testing.T) {
-	got := Decide(lasting(time.Hour, 0).After(time.Second, 2*minimum, minimum).After(time.Hour, 0, minimum))
+	got := Decide(lasting(time.Hour, 0).After(time.Second, 2*minimum, minimum).After(time.Hour, 0, minimum), 1)
 	if got.LargeBacklog == 0 || got.Expires {
 		t.Errorf("got %+v, want small backlogs and jobs spared", got)
 	}
@@ -47,7 +47,7 @@ func TestLargeDeadLettersShareWhatSmallOnesLeave(t *testing.T) {
 		{2*minimum - 1, []uint64{900 * mib}, 64 * mib},
 		{2*minimum - 1, []uint64{900 * mib, 4 * mib, 40 * mib}, 30 * mib},
 	} {
-		if got := Decide(lasting(0, c.free)).DeadLetterLimit(c.sizes); got != c.want {
+		if got := Decide(lasting(0, c.free), 1).DeadLetterLimit(c.sizes); got != c.want {
 			t.Errorf("%v with %d bytes free: got %d, want %d", c.sizes, c.free, got, c.want)
 		}
 	}

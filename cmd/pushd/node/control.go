@@ -25,8 +25,11 @@ func (n *Node) Change(ctx context.Context, c protocol.ClusterChange) (changed pr
 	return n.control.Change(ctx, c)
 }
 
-// The API finds Split by type assertion.
-var _ api.Splitter = (*control.Controller)(nil)
+// The API finds these by type assertion.
+var (
+	_ api.Splitter     = (*control.Controller)(nil)
+	_ api.OrphanEraser = webhook.Registry{}
+)
 
 // controlHost implements [control.Host].
 type controlHost struct{ n *Node }

@@ -50,6 +50,20 @@ func TestOnlyAMajorityOfShortDisksCutsABacklog(t *testing.T) {
 	})
 }
 
+func TestOneShortDiskCutsABacklogOnceTheQuorumDependsOnIt(t *testing.T) {
+	onSmallVolumes(t, 1, func(c *finiteCluster) {
+		r := c.addReader(pausedWebhook, "a")
+		c.putPolicy(protocol.Policy{Pattern: "app.**", MaxEvents: 10, WhenFull: protocol.WhenFullReject})
+		c.must(c.offer(r.prefix, 1, 50, 1))
+		c.volumes[1].leave(1.7)
+		c.Crash(2)
+		time.Sleep(6 * time.Minute)
+		if got := c.catchUp(r); got != 40 {
+			c.Errorf("got %d events removed, want 40", got)
+		}
+	})
+}
+
 func TestALargeBacklogGivesWayBeforeASmallOne(t *testing.T) {
 	onSmallVolumes(t, 2, func(c *finiteCluster) {
 		large, small := c.addReader(pausedWebhook, "large"), c.addReader(pausedWebhook, "small")

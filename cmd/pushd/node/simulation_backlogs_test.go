@@ -124,9 +124,15 @@ func (h *backlogHistory) publish() {
 func (h *backlogHistory) restartOnFullDisks(d time.Duration) {
 	h.Note("the disks are full")
 	h.leave(0.5)
-	h.stopFor(d)
-	time.Sleep(spaceWithin)
-	h.removeForeignFiles()
+	h.crashAll()
+	h.elapsed += d
+	h.setClocks(h.elapsed, h.elapsed, h.elapsed)
+	for i := range simFounders {
+		h.start(i)
+	}
+	time.Sleep(2 * spaceWithin)
+	h.removeForeignFiles() // a consumer's jobs may have left nothing to free
+	h.within(time.Minute, "all nodes ready", h.whole)
 	time.Sleep(time.Second)
 }
 

@@ -29,14 +29,15 @@ type volume struct {
 	foreign  int64
 	used     int64
 	measured time.Time
+	reused   int  // calls since then, because a burst of writes takes no virtual time
 	idle     bool // the node writes nothing, so the last measurement holds
 }
 
 func (v *volume) space() (free, total int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if !v.idle && time.Since(v.measured) >= 100*time.Millisecond {
-		v.used, v.measured = bytesUnder(v.dir), time.Now()
+	if v.reused++; !v.idle && (time.Since(v.measured) >= 100*time.Millisecond || v.reused > 20) {
+		v.used, v.measured, v.reused = bytesUnder(v.dir), time.Now(), 0
 	}
 	return max(0, v.size-v.foreign-v.used), v.size
 }

@@ -18,6 +18,7 @@ const (
 	tightDiskPeriod = 200 * time.Millisecond // the same while that disk or the local one has less than
 	tightRoom       = 4                      // so many times its minimum free
 	diskStale       = 5 * time.Second        // after which a node's free space is unknown
+	diskLost        = 5 * time.Minute        // after which a quorum must do without a node that is down
 
 	// onlyDisk is a request for a report with nothing but the free space. Nodes up to 0.7.0 return a whole one.
 	onlyDisk = "disk"
@@ -46,6 +47,7 @@ type peerDisks struct {
 type peerDisk struct {
 	diskSpace
 	asked, measured time.Time
+	ownFree         int64 // when it was asked
 }
 
 func newPeerDisks(n *Controller) *peerDisks {
@@ -59,19 +61,23 @@ func (r *replica) QuorumSpace() (free, minimum int64) {
 	var own diskSpace
 	own.free, own.minimum = r.Space()
 	partitions := r.disks.n.catalog.Current().Partitions
-	if int(r.partition) >= len(partitions) || len(partitions[r.partition]) == 0 {
+	if int(r.partition) >= len(partitions) {
 		return 0, 0
 	}
 	var disks []diskSpace
 	for _, id := range partitions[r.partition] {
 		if id == r.self {
 			disks = append(disks, own)
-		} else {
+		} else if peer, _ := r.disks.n.gossip.Node(id); peer.Gone.IsZero() || time.Since(peer.Gone) < diskLost {
 			disks = append(disks, r.disks.of(id, own))
 		}
 	}
+	last := len(partitions[r.partition]) / 2
+	if last >= len(disks) {
+		return 0, 0
+	}
 	slices.SortFunc(disks, func(a, b diskSpace) int { return cmp.Compare(b.room(), a.room()) })
-	return disks[len(disks)/2].free, disks[len(disks)/2].minimum
+	return disks[last].free, disks[last].minimum
 }
 
 // of returns what is known of a node's disk, and has the node asked again if that is due.
@@ -82,8 +88,9 @@ func (d *peerDisks) of(id string, own diskSpace) diskSpace {
 	if min(own.room(), disk.room()) < tightRoom {
 		period = tightDiskPeriod
 	}
-	if time.Since(disk.asked) >= period {
-		disk.asked = time.Now()
+	written := disk.ownFree - own.free // replicas write alike, so a burst outdates what is known
+	if time.Since(disk.asked) >= period || written > max(own.minimum/8, disk.free/16) {
+		disk.asked, disk.ownFree = time.Now(), own.free
 		d.known[id] = disk
 		select {
 		case d.wanted <- id:
@@ -119,8 +126,9 @@ func (d *peerDisks) ask(ctx context.Context, id string) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if disk := d.known[id]; began.After(disk.measured) {
-		d.known[id] = peerDisk{diskSpace{r.Free, r.MinFree}, disk.asked, began}
+	if disk := d.known[id]; !began.Before(disk.measured) {
+		disk.diskSpace, disk.measured = diskSpace{r.Free, r.MinFree}, began
+		d.known[id] = disk
 	}
 	maps.DeleteFunc(d.known, func(_ string, disk peerDisk) bool { return time.Since(disk.asked) > diskStale })
 }
