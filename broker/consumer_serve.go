@@ -45,7 +45,7 @@ type ConsumerInfo struct {
 	Retrying int    `json:"retrying,omitempty"` // events that await another attempt
 	Risk     string `json:"risk,omitempty"`     // a retention limit that the backlog approaches, in words
 
-	ShortOfSpace bool `json:"short_of_space,omitempty"` // the disk has less than twice its minimum free
+	ShortOfSpace bool `json:"short_of_space,omitempty"` // the disk has less than twice its minimum free, or three times for a large backlog
 }
 
 // consumerRequest is a query on its way to another node.
@@ -186,7 +186,7 @@ func consumerInfo(p *replica.Replica, q ConsumerQuery, policies *catalog.Catalog
 		}
 		if info.Risk == "" {
 			info.Risk = p.RetentionRisk(id, &c.State, selectors, policies)
-			info.ShortOfSpace, _ = Expiry{p}.Pressure()
+			info.ShortOfSpace = p.Space().LimitsAgeOf(id)
 		}
 		for _, o := range c.State.Open {
 			if o.Tries > o.Attempts && o.Next > now.UnixMilli() {

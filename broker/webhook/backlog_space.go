@@ -8,11 +8,10 @@ import (
 	"strings"
 
 	"github.com/pushd/pushd/broker/internal/replica"
-	"github.com/pushd/pushd/broker/internal/space"
 	"github.com/pushd/pushd/protocol"
 )
 
-// notableBytes is what a reader must hold in a partition to be named while it works, or before the disk is short.
+// notableBytes is what a reader must hold in a partition to be named while it works, or before it has to give way.
 const notableBytes = 16 << 20
 
 // space returns what gives way in the partition.
@@ -25,7 +24,7 @@ func (n *reader) salvages(topic string) bool {
 	if n.causesRefusals(topic) && !protocol.IsSystemTopic(topic) {
 		return s.Copies
 	}
-	return s.Level < space.Short && !s.GivesWay(n.id)
+	return !s.LimitsAgeOf(n.id)
 }
 
 // spaceWarning names the backlog or the dead letters that hold the most in the partitions that this node leads, if those
@@ -36,7 +35,7 @@ func (d *Dispatcher) spaceWarning() string {
 		s := l.space()
 		for name, bytes := range s.Held {
 			e := d.endpoints[name]
-			if bytes >= notableBytes || bytes > 0 && s.Level >= space.Short && (e == nil || !e.working()) {
+			if bytes >= notableBytes || bytes > 0 && s.LimitsAge(bytes) && (e == nil || !e.working()) {
 				held[name] += bytes
 			}
 		}

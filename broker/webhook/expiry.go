@@ -104,7 +104,7 @@ func (x *expirer) plan() (tasks []expiryTask) {
 			n.scan = newAgeScan(x.policies, n.endpoint.target, rule)
 		}
 		t := expiryTask{reader: n, scan: n.scan, removed: n.removed[:min(len(n.removed), deadBatch)]}
-		t.ranges = slices.DeleteFunc(n.dueRanges(olderThan), func(r ageRange) bool { return !x.mayCopy(r.ageClass) })
+		t.ranges = slices.DeleteFunc(n.dueRanges(olderThan), func(r ageRange) bool { return !x.mayCopy(n, r.ageClass) })
 		if len(t.ranges) > 0 || len(t.removed) > 0 {
 			tasks = append(tasks, t)
 		}
@@ -150,7 +150,7 @@ func (x *expirer) runTask(t expiryTask, more *atomic.Bool) error {
 		more.CompareAndSwap(false, left)
 	}
 	for _, r := range t.ranges {
-		if !x.mayCopy(r.ageClass) { // the batches of other readers may have taken the room
+		if !x.mayCopy(t.reader, r.ageClass) { // the batches of other readers may have taken the room
 			return nil
 		}
 		left, err := x.expire(t, r)

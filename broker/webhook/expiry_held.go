@@ -87,12 +87,12 @@ func (x *expirer) releaseUnpassed() {
 }
 
 // mayCopy reports whether the disk has room for dead letters of events that can wait, because they are held.
-func (x *expirer) mayCopy(c ageClass) bool {
+func (x *expirer) mayCopy(n *reader, c ageClass) bool {
 	switch {
 	case !broker.ExpiryOf(x.partition()).Trims():
 		return true
 	case c.byDefault || c.topic != "":
-		return x.lead.space().CopiesByDefault && time.Since(x.began) >= spaceKnownAfter
+		return !x.lead.space().LimitsAgeOf(n.id) && time.Since(x.began) >= spaceKnownAfter
 	}
 	return x.lead.space().Copies
 }

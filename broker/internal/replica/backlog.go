@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/space"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
@@ -88,7 +89,7 @@ func (p *Replica) Rooms(entry []byte, inFlight int) (rooms []command.Room) {
 	if len(added) == 0 {
 		return nil
 	}
-	if p.Space().Refuses {
+	if p.Space().Level > space.Ample {
 		for topic := range added {
 			if p.hasOverdueConsumer(holders, topic) {
 				rooms = append(rooms, command.Room{Topic: topic})

@@ -10,7 +10,7 @@ import (
 	"github.com/pushd/pushd/protocol/retention"
 )
 
-// A consumer is overdue while it holds a job beyond the default max_age on a short disk. All its topics refuse publishes then:
+// A consumer is overdue while it holds a job beyond the default max_age and space is low. All its topics refuse publishes then:
 // if only that job's topic did, a new topic per job would still fill the disk. A policy's max_age needs no refusal, since it
 // ends a job with or without a dead letter.
 
@@ -28,7 +28,7 @@ type overdueSearch struct {
 // overdueTopic returns a topic that makes a consumer overdue, "" if it is not.
 func (p *Replica) overdueTopic(id string) string {
 	logged := p.Policies()
-	if !p.Space().Refuses || !logged.Trims() || logged.holders.find(id) == nil {
+	if !p.Space().LimitsAgeOf(id) || !logged.Trims() || logged.holders.find(id) == nil {
 		return ""
 	}
 	stored, _ := p.overdue.Load(id)

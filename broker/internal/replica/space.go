@@ -22,7 +22,10 @@ type Space struct {
 }
 
 // GivesWay reports whether the ordinary limits apply to a holder's events, in the topics that do not refuse publishes for it.
-func (s *Space) GivesWay(holder string) bool { return s.Held[holder] >= s.LargeBacklog }
+func (s Space) GivesWay(holder string) bool { return s.Held[holder] >= s.LargeBacklog }
+
+// LimitsAgeOf is [space.Rules.LimitsAge] for a holder.
+func (s Space) LimitsAgeOf(holder string) bool { return s.LimitsAge(s.Held[holder]) }
 
 // spaceState has the latest measurements.
 type spaceState struct {
@@ -40,7 +43,7 @@ func (p *Replica) NoteSpace(free, minimum int64) {
 	defer s.mu.Unlock()
 	before, now := s.pressure.Level, time.Now()
 	s.pressure, s.noted = s.pressure.After(now.Sub(s.noted), free, minimum), now
-	if before >= space.Short && s.pressure.Level < space.Short {
+	if before > space.Ample && s.pressure.Level == space.Ample {
 		p.overdue.Clear()
 	}
 }

@@ -40,9 +40,6 @@ type Rules struct {
 	// Refuses says that a consumer's topics refuse publishes while its backlog is beyond an ordinary limit.
 	Refuses bool
 
-	// CopiesByDefault says that events become dead letters at the default age. That frees nothing, and would let an
-	// abandoned consumer accept as many jobs again.
-	CopiesByDefault bool
 	// Copies says that there is room for the dead letters of events that reach a max_age.
 	Copies bool
 	// Expires says that a policy's max_age removes any event, without a dead letter.
@@ -54,13 +51,13 @@ type Rules struct {
 
 // Decide returns the rules for one of some partitions, which may all share a disk.
 func Decide(p Pressure, partitions int) Rules {
-	r := Rules{Level: p.Level, LargeBacklog: Unlimited, CopiesByDefault: true, Copies: true, DeadLetters: Unlimited, AllDeadLetters: Unlimited}
+	r := Rules{Level: p.Level, LargeBacklog: Unlimited, Copies: true, DeadLetters: Unlimited, AllDeadLetters: Unlimited}
 	if p.Level >= Tight {
-		r.LargeBacklog, r.DeadLetters = retention.DefaultBytes, retention.DefaultBytes
+		r.LargeBacklog, r.DeadLetters = min(retention.DefaultBytes, uint64(p.Minimum)), retention.DefaultBytes
 	}
 	if p.Level >= Short {
 		r.LargeBacklog >>= 1 + p.ShortFor/time.Second
-		r.Refuses, r.CopiesByDefault, r.AllDeadLetters = true, false, retention.DefaultBytes
+		r.Refuses, r.AllDeadLetters = true, retention.DefaultBytes
 	}
 	if p.ShortFor >= ShortGrace {
 		r.LargeBacklog = 0
@@ -74,6 +71,12 @@ func Decide(p Pressure, partitions int) Rules {
 	}
 	return r
 }
+
+// LimitsAge reports whether the ordinary age applies to a backlog of a size. A consumer with an older job then refuses
+// publishes. No event becomes a dead letter by default: that frees nothing, and would let the consumer accept as many again.
+//
+// A large backlog stops before the disk is short. Jobs are never removed, so it would otherwise keep the disk at that level.
+func (r Rules) LimitsAge(backlog uint64) bool { return r.Refuses || backlog >= r.LargeBacklog }
 
 // DeadLetterLimit returns the bytes that each webhook's dead letters may keep, given those that they have now. The large
 // ones share equally what the small ones leave.
