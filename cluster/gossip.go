@@ -163,6 +163,9 @@ func (d delegate) admit(n Node) error {
 
 // NotifyMerge is called on both sides before a join takes effect.
 func (d delegate) NotifyMerge(peers []*memberlist.Node) (refusal error) {
+	if err := d.c.checkCopy(peers); err != nil {
+		return err
+	}
 	strangers := d.c.heedAll(peers)
 	defer func() {
 		if strangers || errors.Is(refusal, errUninvited) && d.c.askingSeeds.Load() == 0 {
@@ -171,11 +174,7 @@ func (d delegate) NotifyMerge(peers []*memberlist.Node) (refusal error) {
 	}()
 	for _, p := range peers {
 		node, err := fromMemberlist(p)
-		if err != nil || p.State != memberlist.StateAlive {
-			continue
-		}
-		if node.ID == d.c.options.ID {
-			d.c.noteCopy(node)
+		if err != nil || p.State != memberlist.StateAlive || node.ID == d.c.options.ID {
 			continue
 		}
 		if err = d.admit(node); err == nil {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hashicorp/memberlist"
+
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -33,12 +35,20 @@ func recovered(own string, other Node) error {
 		"stop the nodes of the other, move their --data-dirs away, and rejoin them", ErrOtherCluster, mine, own, other.ClusterID, other.Name, other.GossipAddr)
 }
 
-// noteCopy applies the rule for copies of a data directory to a node that has this node's id and another cluster id, as after
-// a rehearsed recovery. memberlist reports no conflict in a merge that is refused. Callbacks call this.
-func (c *Cluster) noteCopy(n Node) {
-	if self := c.Self(); n.GossipAddr != self.GossipAddr && n.ClusterID != self.ClusterID {
-		c.events.push(event{eventConflict, n})
+// checkCopy applies the rule for copies of a data directory if this node is recovered, and the former cluster has it alive at
+// another address, as in a rehearsal. memberlist reports no conflict in a merge that is refused. Callbacks call this.
+func (c *Cluster) checkCopy(peers []*memberlist.Node) error {
+	self := c.Self()
+	for _, p := range peers {
+		if p.Name != self.ID || p.State != memberlist.StateAlive || p.Address() == self.GossipAddr {
+			continue
+		}
+		if n, err := fromMemberlist(p); err == nil && errors.Is(recovered(self.ClusterID, n), errFromBefore) && c.newcomer(n) {
+			c.events.push(event{eventConflict, n})
+			return ErrTwice
+		}
 	}
+	return nil
 }
 
 // noteRecovered stops this node if the cluster gave it up, unless it is serving

@@ -90,6 +90,7 @@ func TestARecoveredCopyOfARunningNodeExitsAndHarmsNobody(t *testing.T) {
 		time.Sleep(time.Second) // as after a rolling restart
 		o := w.options(4)
 		o.ID, o.Name, o.ClusterID, o.Seeds = all[0].Self().ID, all[0].Self().Name, "c~1.aa", seeds
+		o.Log = slog.New(slog.NewTextHandler(&said, nil))
 		if rehearsal, err := w.start(4, o); err == nil {
 			w.wantFatal(rehearsal, ErrTwice)
 		} else if !errors.Is(err, ErrTwice) {
@@ -103,7 +104,7 @@ func TestARecoveredCopyOfARunningNodeExitsAndHarmsNobody(t *testing.T) {
 			}
 		}
 		if strings.Contains(said.String(), "abandoned") {
-			w.Errorf("the live nodes say %q", said.String())
+			w.Errorf("the nodes say %q", said.String())
 		}
 	})
 }

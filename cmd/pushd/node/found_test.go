@@ -140,3 +140,16 @@ func TestStatusNamesAListedNodeOfAnotherCluster(t *testing.T) {
 		s.within(time.Minute, "no problem once it has stopped", func() bool { return len(unlisted.Status(t.Context()).Problems) == 0 })
 	})
 }
+
+func TestAnEmptyNodeAtAReusedAddressDoesNotBecomeAMember(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.found()
+		s.Crash(2)
+		s.vacate(2)
+		stranger := startAdjusted(s, 2, func(c *Config) { c.Join = []string{host(3) + ":7342"} })
+		time.Sleep(time.Minute)
+		if _, listed := s.node(0).catalog.Current().Nodes[stranger.dir.NodeID]; listed || stranger.gossip.ClusterID() != "" {
+			t.Errorf("got the catalog %v and the cluster id %q, want the node in no cluster", s.node(0).catalog.Current().Nodes, stranger.gossip.ClusterID())
+		}
+	})
+}

@@ -28,6 +28,7 @@ func (l *catalogLeader) register(ctx context.Context) {
 		entry, ok := current.Nodes[peer.ID]
 		switch {
 		case !peer.State.Alive():
+		case peer.ClusterID == "": // it may be waiting for another cluster
 		case slices.Contains(current.Removed, peer.ID):
 			l.sendAway(ctx, peer.ID)
 		case !ok || entry.Name != peer.Name || entry.Zone != peer.Zone || entry.Role != peer.Role:

@@ -151,6 +151,9 @@ func (n *Controller) status(ctx context.Context) protocol.ClusterStatus {
 // listNodes adds the nodes that gossip or the catalog knows to a status.
 func (n *Controller) listNodes(s *protocol.ClusterStatus, catalog *catalog.Catalog) {
 	for _, peer := range n.gossip.Nodes() {
+		if _, member := catalog.Nodes[peer.ID]; !member && peer.ClusterID == "" && catalog.ClusterID != "" {
+			continue // it has not joined
+		}
 		if peer.State.Alive() || !slices.Contains(catalog.Removed, peer.ID) {
 			s.Nodes = append(s.Nodes, n.nodeStatus(catalog, peer))
 		}
