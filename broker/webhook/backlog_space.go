@@ -48,7 +48,7 @@ func (d *Dispatcher) spaceWarning() string {
 	if what == "" {
 		return ""
 	}
-	return fmt.Sprintf("free space is low, and %s the most disk space of any backlog that this node leads (%.1f MiB); add disk space, %s", what, float64(held[name])/(1<<20), remedy)
+	return fmt.Sprintf("most replicas are low on disk space, and %s the most disk space of any backlog that this node leads (%.1f MiB); add disk space, %s", what, float64(held[name])/(1<<20), remedy)
 }
 
 // describeHeld explains a key of [replica.Space.Held]. It returns "" for a reader that was just deleted. d.mu is held.

@@ -114,7 +114,7 @@ func (p *Replica) riskOf(t *topics.Topic, position uint64, limits catalog.Limits
 		if events == limits.Events {
 			limit = fmt.Sprintf("max_events (%d)", limits.Events)
 		}
-		return fmt.Sprintf("retention is removing events: the backlog of %s fills the topic's %s, so each new event dead-letters the oldest", t.Name, limit)
+		return fmt.Sprintf("retention is removing events: the backlog of %s fills the topic's %s, so each new event removes the oldest", t.Name, limit)
 	case near(events, limits.Events):
 		return fmt.Sprintf(soon+"the backlog of %s spans %d events, and the topic's max_events is %d", t.Name, events, limits.Events)
 	case near(t.Bytes/t.Events()*events, limits.Bytes):

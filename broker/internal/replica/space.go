@@ -24,8 +24,10 @@ type Space struct {
 // GivesWay reports whether the ordinary limits apply to a holder's events, in the topics that do not refuse publishes for it.
 func (s Space) GivesWay(holder string) bool { return s.Held[holder] >= s.LargeBacklog }
 
-// LimitsAgeOf is [space.Rules.LimitsAge] for a holder.
-func (s Space) LimitsAgeOf(holder string) bool { return s.LimitsAge(s.Held[holder]) }
+// LimitsAgeOf is [space.Rules.LimitsAge] for a holder. That removes nothing, so a backlog counts as large until it is measured.
+func (s Space) LimitsAgeOf(holder string) bool {
+	return s.LimitsAge(s.Held[holder]) || s.Level > space.Ample && s.Held == nil
+}
 
 // spaceState has the latest measurements.
 type spaceState struct {

@@ -80,6 +80,20 @@ func (r *replica) QuorumSpace() (free, minimum int64) {
 	return disks[last].free, disks[last].minimum
 }
 
+// learnSpace briefly waits for the free space of the other replicas. Otherwise a stuck consumer would accept more jobs after
+// every restart.
+func (r *replica) learnSpace(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, other := range r.Replicas() {
+		if other.NodeID != r.self && r.disks.n.reachable(other.NodeID) {
+			wg.Go(func() { r.disks.ask(ctx, other.NodeID) })
+		}
+	}
+	wg.Wait()
+}
+
 // of returns what is known of a node's disk, and has the node asked again if that is due.
 func (d *peerDisks) of(id string, own diskSpace) diskSpace {
 	d.mu.Lock()
@@ -130,5 +144,7 @@ func (d *peerDisks) ask(ctx context.Context, id string) {
 		disk.diskSpace, disk.measured = diskSpace{r.Free, r.MinFree}, began
 		d.known[id] = disk
 	}
-	maps.DeleteFunc(d.known, func(_ string, disk peerDisk) bool { return time.Since(disk.asked) > diskStale })
+	maps.DeleteFunc(d.known, func(_ string, disk peerDisk) bool {
+		return time.Since(disk.asked) > diskStale && time.Since(disk.measured) > diskStale
+	})
 }

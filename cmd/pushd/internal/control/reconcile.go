@@ -98,5 +98,8 @@ func (r *replica) admit(ctx context.Context, b *broker.Broker, p uint16) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	broker.RetentionOf(b).Settle(ctx, p)
+	if broker.RetentionOf(b).Holds() {
+		r.learnSpace(ctx)
+	}
 	r.current.Store(true)
 }
