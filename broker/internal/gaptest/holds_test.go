@@ -96,6 +96,9 @@ func (t *truth) publishAll(partition uint16, c *command.Command) {
 
 func (t *truth) isFull(p *partitionTruth, topic string) bool {
 	e, refusing := t.open(topic), p.holders.refusing(topic)
+	if t.shortDisk && slices.ContainsFunc(refusing, func(id string) bool { return t.isOverdue(p, id) }) {
+		return true
+	}
 	if e == nil || !p.rejects(topic) || len(refusing) == 0 {
 		return false
 	}
@@ -103,6 +106,23 @@ func (t *truth) isFull(p *partitionTruth, topic string) bool {
 	// The events of the present entry count even if a lost quorum has erased the consumer's state.
 	oldest := slices.IndexFunc(retained, func(e *event) bool { return p.isOwed(e, refusing) || e.stored == t.serial })
 	return oldest >= 0 && uint64(len(retained)-oldest) >= e.limits.Events
+}
+
+// isOverdue reports whether a consumer holds a job of a partition beyond the default age.
+func (t *truth) isOverdue(p *partitionTruth, id string) (overdue bool) {
+	for partition := range t.partitions {
+		if p != &t.partitions[partition] || !p.trims {
+			continue
+		}
+		t.each(uint16(partition), func(e *epoch) {
+			policy, _ := p.policies.Policy(e.topic)
+			isOld := func(job *event) bool { return job.time+int64(e.limits.Age) < p.time && p.isOwed(job, []string{id}) }
+			if policy.MaxAge == "" && slices.Contains(p.holders.refusing(e.topic), id) && slices.ContainsFunc(e.events[e.removed:], isOld) {
+				overdue = true
+			}
+		})
+	}
+	return overdue
 }
 
 // checkPublished requires a publish to be refused exactly if its topic was full.
