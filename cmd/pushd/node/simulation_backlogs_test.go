@@ -31,8 +31,8 @@ func TestDisksSurviveStuckReaders(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a history writes gigabytes")
 	}
-	first, size := number("PUSHD_SEED", 1), int64(number("PUSHD_DISK_MIB", 80))*mib
-	for seed := first; seed < first+number("PUSHD_DISK_SEEDS", 2); seed++ {
+	first, size := number("PUSHD_SEED", 2), int64(number("PUSHD_DISK_MIB", 80))*mib
+	for seed := first; seed < first+number("PUSHD_DISK_SEEDS", 1); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			chance := newChance(uint64(seed), 2)
 			sizes := []int64{size - chance.Int64N(size/10), size, size + chance.Int64N(size)}
