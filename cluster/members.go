@@ -250,10 +250,11 @@ func (c *Cluster) forget(id string) {
 }
 
 // forgetForeign forgets a refused node, but not a member at another address: a copy of a data directory has the same id.
+// Nor one whose cluster this node has joined since the refusal, because memberlist may never announce it again.
 func (c *Cluster) forgetForeign(n Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if cmp.Or(c.nodes[n.ID].GossipAddr, c.known[n.ID].Addr) == n.GossipAddr {
+	if n.ClusterID != c.self.ClusterID && cmp.Or(c.nodes[n.ID].GossipAddr, c.known[n.ID].Addr) == n.GossipAddr {
 		c.forgetLocked(n.ID)
 	}
 }
