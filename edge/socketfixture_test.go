@@ -170,6 +170,9 @@ func readFrame(in io.Reader) (f ws.Frame, err error) {
 func (c *wsClient) push() (p wire.Push) {
 	c.t.Helper()
 	f := c.read()
+	for ; f.Header.OpCode == ws.OpPing; f = c.read() { // on a slow machine, a test outlasts the ping interval
+		c.frame(ws.NewPongFrame(f.Payload))
+	}
 	d := json.NewDecoder(bytes.NewReader(f.Payload))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&p); f.Header.OpCode != ws.OpText || err != nil {
