@@ -8,6 +8,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/testfile"
 )
 
 func TestAnInspectionIsReadWholeOrRejectedWithThePlace(t *testing.T) {
@@ -15,14 +17,14 @@ func TestAnInspectionIsReadWholeOrRejectedWithThePlace(t *testing.T) {
 	const one = `{"id":"a"}` + "\n"
 	for _, c := range [][2]string{
 		{"\ufeff" + one, ""},
-		{powerShell(one), ""},
+		{testfile.PowerShell(one), ""},
 		{one + `{"id":"b"}`, "more text after the JSON value at line 2"},
 		{"{\"id\":\"a\",\r\n}", "trailing comma before '}' at line 2"},
 		{"{\"id\":\"\xfc\"}", "not UTF-8"},
 		{`{"id":1}`, "id is of type number"},
 		{"", "it is empty"},
 	} {
-		saveFile(t, "n.json", c[0])
+		testfile.Save(t, "n.json", c[0])
 		in, err := readInspection("n.json")
 		if (err == nil && in.ID == "a") != (c[1] == "") || !strings.Contains(fmt.Sprint(err), c[1]) {
 			t.Errorf("%q: got id %q and error %v, want error %q", c[0], in.ID, err, c[1])

@@ -17,6 +17,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -124,7 +125,7 @@ func runBench(c *cli.Context, cl *client.Client, p *printer, k benchKind) error 
 	k.clients, k.count, k.rate = c.Int("clients"), c.Int("count"), c.Int("rate")
 	b := &bench{benchKind: k, client: cl, topic: "bench." + uuid.NewString(), size: max(c.Int("size"), 32)}
 	if k.clients < 1 || k.count < 0 || k.rate < 0 || c.Duration("duration") <= 0 {
-		return &usage{"--clients and --duration must be positive; --count and --rate must not be negative", helpFor(c)}
+		return usage.New("--clients and --duration must be positive; --count and --rate must not be negative", usage.HelpFor(c))
 	}
 	if !c.Bool("yes") {
 		if err := warnOfTraffic(c); err != nil {
@@ -232,7 +233,7 @@ func warnOfTraffic(c *cli.Context) error {
 
 func warn(c *cli.Context, why string) error {
 	if newLiveLine(c.App.ErrWriter).out == nil {
-		return &usage{why + "; pass --yes to run the benchmark anyway", helpFor(c)}
+		return usage.New(why+"; pass --yes to run the benchmark anyway", usage.HelpFor(c))
 	}
 	_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %s.\npushctl: The benchmark begins in %v; Ctrl-C cancels it.\n", why, benchWarning)
 	select {

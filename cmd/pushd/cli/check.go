@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
 )
@@ -52,7 +53,7 @@ func useHealthAddr(c *cli.Context) error {
 	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return &usage{fmt.Sprintf("--health-addr: %q is not HOST:PORT, such as 127.0.0.1:7343", addr), helpFor(c)}
+		return usage.New(fmt.Sprintf("--health-addr: %q is not HOST:PORT, such as 127.0.0.1:7343", addr), usage.HelpFor(c))
 	}
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"

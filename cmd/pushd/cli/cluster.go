@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushd/pushd/cmd/pushd/internal/health"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -118,7 +119,7 @@ func removeCommand(name, usageText string, force bool) *cli.Command {
 		Name: name, Usage: usageText, ArgsUsage: "NODE", Flags: clientFlags(),
 		Action: withClient(1, func(c *cli.Context, cl *client.Client, p *printer) error {
 			if !c.Args().Present() {
-				return &usage{"missing node name; pushctl cluster members lists the nodes", helpFor(c)}
+				return usage.New("missing node name; pushctl cluster members lists the nodes", usage.HelpFor(c))
 			}
 			return change(c, cl, p, protocol.ClusterChange{Kind: protocol.RemoveNode, Node: c.Args().First(), Force: force})
 		}),

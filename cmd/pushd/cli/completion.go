@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 )
 
 func completionCommand() *cli.Command {
@@ -19,7 +21,7 @@ func completionCommand() *cli.Command {
 			case "fish":
 				script, err = c.App.ToFishCompletion()
 			default:
-				err = &usage{fmt.Sprintf("unsupported shell %q; use bash, zsh or fish", c.Args().First()), "pushctl completion --help"}
+				err = usage.New(fmt.Sprintf("unsupported shell %q; use bash, zsh or fish", c.Args().First()), "pushctl completion --help")
 			}
 			if err == nil {
 				_, err = fmt.Fprintln(c.App.Writer, script)

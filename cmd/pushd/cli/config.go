@@ -10,6 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/cmd/pushd/internal/config/keyfile"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/protocol/input"
 )
@@ -27,16 +30,16 @@ func configCommand() *cli.Command {
 			{
 				Name: "check", Usage: "validate a configuration file together with the environment and flags", ArgsUsage: "[FILE]",
 				Description: "Exits with 2 if a node would not start, or would warn about a setting that is unsafe or has no effect.",
-				Flags:       nodeFlags(), Action: checkConfig,
+				Flags:       config.Flags(), Action: checkConfig,
 			},
 			{
 				Name: "show", Usage: "print the settings that a node with the same flags, environment and --config would use",
-				Flags: append(nodeFlags(), outputFlag(), &cli.BoolFlag{Name: "origin", Usage: "show where each value comes from"}), Action: withPrinter(0, showConfig),
+				Flags: append(config.Flags(), outputFlag(), &cli.BoolFlag{Name: "origin", Usage: "show where each value comes from"}), Action: withPrinter(0, showConfig),
 			},
 			{
 				Name: "docs", Usage: "print the reference of all settings, as Markdown",
 				Action: func(c *cli.Context) error {
-					_, err := io.WriteString(c.App.Writer, settingsReference())
+					_, err := io.WriteString(c.App.Writer, config.Reference())
 					return err
 				},
 			},
@@ -46,15 +49,15 @@ func configCommand() *cli.Command {
 
 func checkConfig(c *cli.Context) error {
 	if c.Args().Len() > 1 || c.Args().Len() == 0 && c.NumFlags() == 0 && c.String("config") == "" {
-		return &usage{"specify one file to check, or the flags of a node", helpFor(c)}
+		return usage.New("specify one file to check, or the flags of a node", usage.HelpFor(c))
 	}
 	path := cmp.Or(c.Args().First(), c.String("config"))
-	cfg, err := readConfigWith(c, path)
+	cfg, err := config.ReadWithFile(c, path, version())
 	if err != nil {
 		return err
 	}
-	err = cfg.check()
-	problems := cfg.warnings
+	err = cfg.Validate()
+	problems := cfg.Problems
 	if err != nil {
 		problems = append(problems, err.Error())
 	}
@@ -62,19 +65,20 @@ func checkConfig(c *cli.Context) error {
 		problems = append(problems, "--webhook-ca-file: "+err.Error())
 	}
 	if len(problems) > 0 {
-		return &usage{strings.Join(problems, "\n"), "pushctl config docs"}
+		return usage.New(strings.Join(problems, "\n"), "pushctl config docs")
 	}
 	// Opening the key files logs their doubtful lines, which may be intended and do not fail the check.
 	if _, err := auth.Open(auth.Options{HS256KeyFile: cfg.AuthHS256KeyFile, PublicKeyFile: cfg.AuthPublicKeyFile, Log: newLog(c.App.ErrWriter, nil)}); err != nil {
 		return err
 	}
 	if hasSampleSecret(cfg.AuthHS256KeyFile) {
-		return &usage{"--auth-hs256-key-file: a secret seems to be a published sample, so anybody could sign tokens; replace it with one from pushctl keygen", "pushctl config docs"}
+		return usage.New("--auth-hs256-key-file: a secret seems to be a published sample, so anybody could sign tokens; replace it with one from pushctl keygen", "pushctl config docs")
 	}
+	count, all := cfg.Count()
 	if path == "" {
-		path, cfg.inFile = "the configuration", len(cfg.origins)
+		path, count = "the configuration", all
 	}
-	_, err = fmt.Fprintf(c.App.Writer, "%s is fine: %d settings\n", path, cfg.inFile)
+	_, err = fmt.Fprintf(c.App.Writer, "%s is fine: %d settings\n", path, count)
 	return err
 }
 
@@ -88,65 +92,19 @@ func hasSampleSecret(path string) bool {
 	return slices.ContainsFunc(secrets, input.Secret.SeemsSample)
 }
 
-// loadLists reads the Pusher apps and the sources.
-func (c *config) loadLists() error { return cmp.Or(c.loadPusherApps(), c.loadSources()) }
-
-// check loads the lists, and refuses settings with which no node can start.
-func (c *config) check() error {
-	if _, err := c.level(); err != nil {
-		return err
-	}
-	if err := c.loadLists(); err != nil {
-		return err
-	}
-	return c.Check()
-}
-
-// shownSetting is a line of `config show`.
-type shownSetting struct {
-	Name   string `json:"name"`
-	Value  string `json:"value"`
-	Origin string `json:"origin"`
-}
-
 func showConfig(c *cli.Context, p *printer) error {
-	cfg, err := readConfig(c)
+	cfg, err := config.Read(c, version())
 	if err != nil {
 		return err
 	}
-	for _, warning := range cfg.warnings {
+	for _, warning := range cfg.Problems {
 		_, _ = fmt.Fprintln(c.App.ErrWriter, "pushctl: warning: "+warning)
 	}
-	rows := cfg.shown()
+	rows := cfg.Shown()
 	if c.Bool("origin") || p.format != "table" {
-		return list(p, map[string]any{"settings": rows}, rows, []string{"SETTING", "VALUE", "ORIGIN"}, func(r shownSetting) []string { return []string{r.Name, r.Value, r.Origin} })
+		return list(p, map[string]any{"settings": rows}, rows, []string{"SETTING", "VALUE", "ORIGIN"}, func(r config.ShownSetting) []string { return []string{r.Name, r.Value, r.Origin} })
 	}
-	return list(p, rows, rows, []string{"SETTING", "VALUE"}, func(r shownSetting) []string { return []string{r.Name, r.Value} })
-}
-
-// shown lists all settings, without app secrets and the passwords that URLs may have.
-func (c *config) shown() (rows []shownSetting) {
-	for _, s := range settings() {
-		row := shownSetting{s.path(), s.initial, "default"}
-		if origin := c.origins[s.name]; origin != "" {
-			row.Value, row.Origin = s.text(c), origin
-			if s.name == pusherAppSetting {
-				row.Value = c.pusher.redacted()
-			}
-		}
-		row.Value = input.Redact(row.Value)
-		rows = append(rows, row)
-	}
-	return rows
-}
-
-// described returns the settings as text, a line each.
-func (c *config) described() string {
-	var b strings.Builder
-	for _, r := range c.shown() {
-		fmt.Fprintf(&b, "%s: %s  # %s\n", r.Name, input.EscapeLine(r.Value), r.Origin)
-	}
-	return b.String()
+	return list(p, rows, rows, []string{"SETTING", "VALUE"}, func(r config.ShownSetting) []string { return []string{r.Name, r.Value} })
 }
 
 func initConfig(c *cli.Context) error {
@@ -154,104 +112,12 @@ func initConfig(c *cli.Context) error {
 		return err
 	}
 	if c.Args().Len() == 0 {
-		_, err := io.WriteString(c.App.Writer, configTemplate())
+		_, err := io.WriteString(c.App.Writer, config.Template())
 		return err
 	}
-	if err := writeNew(c.Args().First(), []byte(configTemplate()), 0o644); err != nil {
+	if err := keyfile.WriteNew(c.Args().First(), []byte(config.Template()), 0o644); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(c.App.ErrWriter, "%s written; use it with: pushctl agent --config %s\n", c.Args().First(), c.Args().First())
 	return err
-}
-
-// configTemplate returns a configuration file in which every setting is a comment.
-func configTemplate() string {
-	var b strings.Builder
-	b.WriteString("# Settings of a pushd node. Remove the # before a setting to change it.\n# Check the file with: pushctl config check FILE\n")
-	group := ""
-	for _, s := range settings() {
-		indent := ""
-		if s.group != group {
-			group = s.group
-			fmt.Fprintf(&b, "\n# --- %s ---\n", group)
-			if group == groupLimits {
-				b.WriteString(limitsKey + ":\n")
-			}
-		}
-		if s.group == groupLimits {
-			indent = "  "
-		}
-		fmt.Fprintf(&b, "%s# %s (default: %s)\n%s# %s: %s\n", indent, plainUsage(s.usage), s.initial, indent, s.key(), s.example())
-	}
-	return b.String()
-}
-
-// example is a value that the setting may have, as the file has it.
-func (s *setting) example() string {
-	var scratch config
-	text := s.initial
-	if s.parse(&scratch, text) != nil {
-		text = map[string]string{"number": "1000", "duration": "10s"}[s.kind()]
-		if s.name == "max-client-memory" {
-			text = "512MiB"
-		}
-	}
-	switch {
-	case s.kind() == "list":
-		return "[]"
-	case s.kind() == "text" && strings.ContainsAny(text, " ,"), text == "none", text == "any":
-		return `""`
-	}
-	return text
-}
-
-// plainUsage is a flag's usage without the marks around its value.
-func plainUsage(text string) string { return strings.ReplaceAll(text, "`", "") }
-
-// referenceIntro begins the page of all settings in the guide.
-const referenceIntro = `# Settings
-
-This shows what a node would use, and where each value comes from:
-
-` + "```sh" + `
-pushctl config show --origin
-` + "```" + `
-
-Each setting has a flag of ` + "`pushctl agent`" + `, an environment variable and a key in the configuration file. Flags override environment variables, which override the file. An empty variable counts as unset. ` + "`pushctl config init pushd.yaml`" + ` writes a file with all settings as comments, ` + "`pushctl config check pushd.yaml`" + ` checks it, and ` + "`pushctl agent --config pushd.yaml`" + ` uses it.
-
-## Values
-
-| Type | Accepted forms |
-|---|---|
-| duration | 90s, 10m, 1h30m, 7d, 2w. A day is 24 hours |
-| size | 4096, 10MB (kB, MB, GB, TB: powers of 1000), 1.5GiB (KiB, MiB, GiB, TiB: powers of 1024) |
-| number | decimal; 010 is 10 |
-| true or false | also yes, no, on, off, 1, 0 |
-| list | a YAML list, a repeated flag, or items separated by commas or white space |
-
-Values are trimmed. ${NAME} and ${NAME:-default} expand to environment variables; paths also expand $NAME and a leading ~/. Configuration, key, certificate and token files may be UTF-8 or UTF-16, with any line endings.
-
-Secrets are read alike from flags, variables and files. A secret that is one whole $NAME is expanded, and secret files may have comments. A node does not start if a secret refers to an unset variable or is a placeholder, such as $(NAME), %NAME%, {{ name }} or changeme. In the password of a URL, an unset variable or a template's placeholder is a warning.
-
-A node starts with a warning if a setting is unsafe or cannot have the intended effect: an invalid origin, an unset variable, a misspelled variable name, a list where one value is expected, or a path or authentication flag that cancels a configured value by being empty, or is repeated with different values. The same warnings make ` + "`pushctl config check`" + ` fail.
-`
-
-// settingsReference returns the guide's page of all settings.
-func settingsReference() string {
-	var b strings.Builder
-	b.WriteString(referenceIntro)
-	group := ""
-	for _, s := range settings() {
-		if s.group != group {
-			group = s.group
-			fmt.Fprintf(&b, "\n## %s\n\n| Flag | Meaning |\n|---|---|\n", group)
-		}
-		meaning := plainUsage(s.usage)
-		if s.reloaded {
-			meaning += ". SIGHUP reloads it"
-		}
-		fmt.Fprintf(&b, "| `--%s` | %s. **Default:** %s. Key `%s` (%s), variable `%s` |\n",
-			s.name, strings.ReplaceAll(meaning, "|", `\|`), s.initial, s.path(), s.kind(), s.variable())
-	}
-	return b.String()
 }

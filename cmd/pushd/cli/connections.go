@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -16,7 +17,7 @@ func connectionsCommand() *cli.Command {
 		Name: "rm", Usage: "close a connection; to keep its client out, revoke its token", ArgsUsage: "ID", Flags: clientFlags(),
 		Action: withClient(1, func(c *cli.Context, cl *client.Client, _ *printer) error {
 			if c.Args().First() == "" {
-				return &usage{"name the connection by its ID; 'pushctl connections ls' lists them", helpFor(c)}
+				return usage.New("name the connection by its ID; 'pushctl connections ls' lists them", usage.HelpFor(c))
 			}
 			return cl.Admin().Disconnect(c.Context, c.Args().First())
 		}),

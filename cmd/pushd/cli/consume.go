@@ -22,6 +22,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -106,21 +107,21 @@ func runConsume(c *cli.Context, cl *client.Client, p *printer) error {
 func checkConsume(c *cli.Context) error {
 	switch {
 	case !c.Args().Present():
-		return &usage{"name the consumer; 'pushctl consumers ls' lists them", helpFor(c)}
+		return usage.New("name the consumer; 'pushctl consumers ls' lists them", usage.HelpFor(c))
 	case c.Int("concurrency") < 1:
-		return &usage{"--concurrency must be at least 1", helpFor(c)}
+		return usage.New("--concurrency must be at least 1", usage.HelpFor(c))
 	case c.Int("count") < 0:
-		return &usage{"--count must not be negative", helpFor(c)}
+		return usage.New("--count must not be negative", usage.HelpFor(c))
 	case c.Duration("handler-timeout") < 0:
-		return &usage{"--handler-timeout must not be negative", helpFor(c)}
+		return usage.New("--handler-timeout must not be negative", usage.HelpFor(c))
 	case c.Duration("handler-timeout") > 0 && c.Args().Len() == 1:
-		return &usage{"--handler-timeout needs a command", helpFor(c)}
+		return usage.New("--handler-timeout needs a command", usage.HelpFor(c))
 	case len(c.String("worker")) > protocol.MaxWorkerBytes:
-		return &usage{fmt.Sprintf("--worker must have at most %d bytes", protocol.MaxWorkerBytes), helpFor(c)}
+		return usage.New(fmt.Sprintf("--worker must have at most %d bytes", protocol.MaxWorkerBytes), usage.HelpFor(c))
 	case c.Args().Len() > 1:
 		path, err := exec.LookPath(c.Args().Get(1))
 		if err != nil {
-			return &usage{err.Error(), helpFor(c)}
+			return usage.New(err.Error(), usage.HelpFor(c))
 		}
 		if namesInterpreterWithCR(path) {
 			return fmt.Errorf("%s has Windows line endings (CRLF), so its interpreter cannot be found; convert them to LF", path)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
@@ -63,10 +64,10 @@ func listConsumerFlags() []cli.Flag {
 
 func addConsumer(c *cli.Context, cl *client.Client, p *printer) error {
 	if c.Args().Len() < 2 {
-		return &usage{"name the consumer and at least one topic or pattern, such as billing 'orders.**'", helpFor(c)}
+		return usage.New("name the consumer and at least one topic or pattern, such as billing 'orders.**'", usage.HelpFor(c))
 	}
 	if c.IsSet("max-attempts") && c.Int("max-attempts") < 1 {
-		return &usage{"--max-attempts must be at least 1", helpFor(c)}
+		return usage.New("--max-attempts must be at least 1", usage.HelpFor(c))
 	}
 	if err := protocol.CheckConsumerName(c.Args().First()); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
@@ -52,7 +53,7 @@ func updateConsumer(c *cli.Context, cl *client.Client, p *printer, name string) 
 		patch.MaxAttempts = new(c.Int("max-attempts"))
 	}
 	if patch == (protocol.ConsumerPatch{}) {
-		return &usage{"nothing to change; give --topic, --type, --lease or --max-attempts", helpFor(c)}
+		return usage.New("nothing to change; give --topic, --type, --lease or --max-attempts", usage.HelpFor(c))
 	}
 	v, err := cl.Admin().UpdateConsumer(c.Context, name, patch)
 	return printConsumer(p, v, err)
@@ -62,9 +63,9 @@ func retryConsumer(c *cli.Context, cl *client.Client, p *printer, name string) e
 	q := protocol.ConsumerRetry{Topic: c.String("topic"), Offset: c.Uint64("offset")}
 	switch {
 	case q.Topic == "" && (c.IsSet("topic") || c.IsSet("offset")):
-		return &usage{"name a topic with --topic, or omit --topic and --offset to retry all events", helpFor(c)}
+		return usage.New("name a topic with --topic, or omit --topic and --offset to retry all events", usage.HelpFor(c))
 	case q.Offset == 0 && c.IsSet("offset"):
-		return &usage{"--offset must be at least 1", helpFor(c)}
+		return usage.New("--offset must be at least 1", usage.HelpFor(c))
 	}
 	done, err := cl.Admin().RetryConsumer(c.Context, name, q)
 	if err != nil {

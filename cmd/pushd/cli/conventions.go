@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/input"
 )
 
@@ -72,7 +73,7 @@ func refuseEmptySelectors(c *cli.Context) error {
 			if c.Command.Name == "update" && name != "header" {
 				hint = "give a name or pattern, or '**' for all"
 			}
-			return &usage{fmt.Sprintf("--%s is empty; %s", name, hint), helpFor(c)}
+			return usage.New(fmt.Sprintf("--%s is empty; %s", name, hint), usage.HelpFor(c))
 		}
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
 )
@@ -47,13 +49,13 @@ func setCredential(c *cli.Context, o *client.Options) (err error) {
 		}
 	}
 	if err != nil {
-		return &usage{source + ": " + err.Error(), helpFor(c)}
+		return usage.New(source+": "+err.Error(), usage.HelpFor(c))
 	}
 	return nil
 }
 
 func readToken(file string) (string, error) {
-	raw, err := input.ReadBytes(localPath(file))
+	raw, err := input.ReadBytes(config.LocalPath(file))
 	if err != nil {
 		return "", err
 	}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/testfile"
 )
 
 // startDevCommand runs dev on free ports until the test ends, and returns what it printed.
@@ -49,7 +51,7 @@ func TestDevPrintsASecretAndTokensThatWork(t *testing.T) {
 		t.Errorf("got %s, want a warning about the variable", out)
 	}
 	server, keyFile := strings.TrimSuffix(find("console"), "/console/"), t.TempDir()+"/key"
-	saveFile(t, keyFile, find("secret"))
+	testfile.Save(t, keyFile, find("secret"))
 	own := mustPushd(t, "", "token", "--key-file", keyFile, "--iss", "app", "--cap", "hello=pub")
 	for _, c := range []struct {
 		token, command string

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
@@ -25,7 +26,7 @@ func devicesCommand() *cli.Command {
 
 func deviceTopic(c *cli.Context) (string, error) {
 	if !c.Args().Present() {
-		return "", &usage{"name the topic, such as users.ann", helpFor(c)}
+		return "", usage.New("name the topic, such as users.ann", usage.HelpFor(c))
 	}
 	return c.Args().First(), protocol.CheckTopic(c.Args().First())
 }
@@ -52,7 +53,7 @@ func removeDevices(c *cli.Context, cl *client.Client, _ *printer) error {
 	}
 	id, all := c.Args().Get(1), c.Bool("all")
 	if all && c.Args().Len() > 1 || !all && id == "" {
-		return &usage{fmt.Sprintf("give either the ID of a device, from 'pushctl devices ls %s', or --all", topic), helpFor(c)}
+		return usage.New(fmt.Sprintf("give either the ID of a device, from 'pushctl devices ls %s', or --all", topic), usage.HelpFor(c))
 	}
 	before, listErr := cl.Devices(c.Context, topic) // a damaged list can still be erased
 	if all {

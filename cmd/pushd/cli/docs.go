@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushd/pushd/cmd/pushd/docs"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 )
 
 func docsCommand() *cli.Command {
@@ -31,7 +32,7 @@ func runDocs(c *cli.Context, p *printer) error {
 	}
 	hits := docs.Search(words)
 	if len(hits) == 0 {
-		return &usage{fmt.Sprintf("the guide has no page %q, and no search results for it", words), "pushctl docs"}
+		return usage.New(fmt.Sprintf("the guide has no page %q, and no search results for it", words), "pushctl docs")
 	}
 	return list(p, map[string]any{"sections": hits}, hits, []string{"PAGE", "SECTION", "TEXT"}, func(h docs.Hit) []string { return []string{h.Page, h.Heading, h.Excerpt} })
 }

@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 )
 
 var update = flag.Bool("update", false, "write the guide's pages of settings and commands")
@@ -16,7 +19,7 @@ var update = flag.Bool("update", false, "write the guide's pages of settings and
 // TestTheGuideHasAllSettingsAndCommands compares two pages of the guide with what the program knows. After a change:
 // go test ./cmd/pushd/cli -run TheGuideHas -update.
 func TestTheGuideHasAllSettingsAndCommands(t *testing.T) {
-	for name, want := range map[string]string{"configuration.md": settingsReference(), "commands.md": commandReference()} {
+	for name, want := range map[string]string{"configuration.md": config.Reference(), "commands.md": commandReference()} {
 		path := "../docs/" + name
 		want = strings.Replace(want, "\n\n", "\n\n"+generatedNote, 1)
 		if *update {
@@ -74,7 +77,7 @@ func writeCommand(b *strings.Builder, level, parent string, c *cli.Command, know
 		return
 	}
 	name := parent + " " + c.Name
-	fmt.Fprintf(b, "\n%s %s\n\n%s.\n", level, name, upperFirst(plainUsage(c.Usage)))
+	fmt.Fprintf(b, "\n%s %s\n\n%s.\n", level, name, upperFirst(usage.Plain(c.Usage)))
 	how := c.UsageText
 	if how == "" && c.Action != nil && c.ArgsUsage != "" {
 		how = name + " " + c.ArgsUsage
@@ -84,12 +87,12 @@ func writeCommand(b *strings.Builder, level, parent string, c *cli.Command, know
 	}
 	flags := c.Flags
 	flags = slices.DeleteFunc(slices.Clone(flags), func(f cli.Flag) bool {
-		_, unlisted := f.(unlistedFlag)
+		_, unlisted := f.(config.UnlistedFlag)
 		return unlisted
 	})
-	if slices.ContainsFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == "cluster-key-file" }) && len(flags) >= len(nodeFlags()) {
+	if slices.ContainsFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == "cluster-key-file" }) && len(flags) >= len(config.Flags()) {
 		b.WriteString("\nIts flags are the [settings](configuration.md) of a node.\n")
-		known = append(flagNamesOf(nodeFlags()), known...)
+		known = append(flagNamesOf(config.Flags()), known...)
 	}
 	writeFlags(b, flags, known)
 	for _, sub := range c.Subcommands {
@@ -111,7 +114,7 @@ func writeFlags(b *strings.Builder, flags []cli.Flag, known []string) {
 		for _, n := range f.Names() {
 			names = append(names, "`"+dashed(n)+"`")
 		}
-		meaning := strings.ReplaceAll(upperFirst(plainUsage(d.GetUsage())), "|", `\|`)
+		meaning := strings.ReplaceAll(upperFirst(usage.Plain(d.GetUsage())), "|", `\|`)
 		if v := strings.Trim(d.GetDefaultText(), `"`); d.TakesValue() && v != "" && v != "0" && v != "0s" && !strings.Contains(meaning, "(default") {
 			meaning += " (default: " + v + ")"
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -23,9 +24,9 @@ func runEnd(c *cli.Context, cl *client.Client, p *printer) (err error) {
 	event := client.Event{Topic: c.Args().First(), Data: []byte(c.Args().Get(1))}
 	switch piped := c.Args().Get(1) == "-"; {
 	case !c.Args().Present():
-		return &usage{"name the topic to end", "pushctl end --help"}
+		return usage.New("name the topic to end", "pushctl end --help")
 	case piped && c.String("token-file") == "-":
-		return &usage{"standard input cannot supply both the token and the data", "pushctl end --help"}
+		return usage.New("standard input cannot supply both the token and the data", "pushctl end --help")
 	case piped:
 		read := func() ([]byte, error) { return io.ReadAll(io.LimitReader(c.App.Reader, protocol.MaxEventBytes+1)) }
 		if event.Data, err = untilDone(c.Context, nil, read); err != nil {

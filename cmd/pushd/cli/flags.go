@@ -11,8 +11,9 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
-	"github.com/xrash/smetrics"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
 )
@@ -68,7 +69,7 @@ func newClient(c *cli.Context) (*client.Client, error) {
 	}
 	cl, err := client.New(o)
 	if err != nil {
-		return nil, &usage{"--server: " + err.Error(), helpFor(c)}
+		return nil, usage.New("--server: "+err.Error(), usage.HelpFor(c))
 	}
 	return cl, nil
 }
@@ -93,11 +94,11 @@ func serverURLs(c *cli.Context) (servers []string, err error) {
 		if value, ok := os.LookupEnv("PUSHD_SERVER"); ok && value == c.String("server") {
 			return []string{defaultServer}, nil // an empty variable counts as unset
 		}
-		return nil, &usage{"--server is empty; specify a URL such as " + defaultServer, helpFor(c)}
+		return nil, usage.New("--server is empty; specify a URL such as "+defaultServer, usage.HelpFor(c))
 	}
 	for i, server := range servers {
 		if servers[i], err = input.ServerURL(server); err != nil {
-			return nil, &usage{"--server: " + err.Error(), helpFor(c)}
+			return nil, usage.New("--server: "+err.Error(), usage.HelpFor(c))
 		}
 	}
 	return servers, nil
@@ -105,9 +106,9 @@ func serverURLs(c *cli.Context) (servers []string, err error) {
 
 // readTrusted reads --ca-file; without it the system's roots are trusted.
 func readTrusted(c *cli.Context) (*tls.Config, error) {
-	trusted, err := readCertificates(localPath(c.String("ca-file")))
+	trusted, err := readCertificates(config.LocalPath(c.String("ca-file")))
 	if err != nil {
-		return nil, &usage{"--ca-file: " + err.Error(), helpFor(c)}
+		return nil, usage.New("--ca-file: "+err.Error(), usage.HelpFor(c))
 	}
 	return trusted, nil
 }
@@ -255,26 +256,7 @@ func noArguments(c *cli.Context, most int) error {
 	}
 	if most == 0 && len(c.Command.Subcommands) > 0 {
 		word := c.Args().First()
-		return &usage{fmt.Sprintf("%s has no command %q%s", c.Command.HelpName, word, didYouMean(word, commandNames(c.Command.Subcommands))), helpFor(c)}
+		return usage.New(fmt.Sprintf("%s has no command %q%s", c.Command.HelpName, word, usage.DidYouMean(word, commandNames(c.Command.Subcommands))), usage.HelpFor(c))
 	}
-	return &usage{fmt.Sprintf("%s: unexpected argument %q", c.Command.Name, c.Args().Get(most)), helpFor(c)}
-}
-
-// didYouMean names the nearest candidate, if one is near.
-func didYouMean(word string, candidates []string) string {
-	if best := nearest(word, candidates); best != "" {
-		return "; did you mean " + best + "?"
-	}
-	return ""
-}
-
-// nearest returns the candidate that is most like a word, "" if none is.
-func nearest(word string, candidates []string) string {
-	best, least := "", len(word)/4+2
-	for _, c := range candidates {
-		if d := smetrics.WagnerFischer(word, c, 1, 1, 1); d < least && 2*d < len(strings.TrimLeft(c, "-")) {
-			best, least = c, d
-		}
-	}
-	return best
+	return usage.New(fmt.Sprintf("%s: unexpected argument %q", c.Command.Name, c.Args().Get(most)), usage.HelpFor(c))
 }

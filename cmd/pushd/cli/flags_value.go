@@ -7,25 +7,19 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/input"
 )
-
-// libraryFlag is what the library's flag types have in common.
-type libraryFlag interface {
-	cli.DocGenerationFlag
-	IsVisible() bool
-	IsRequired() bool
-}
 
 // parsedFlag is a flag whose value goes through a parser of package input. Commands read
 // it as they would the wrapped flag, with Context.Duration, Context.Int and so on.
 type parsedFlag struct {
-	libraryFlag
+	usage.Flag
 	canonical func(string) (string, error) // rewrites a value in the library's syntax
 }
 
 // sizeFlag makes an integer flag accept sizes such as 10MB.
-func sizeFlag(f libraryFlag) cli.Flag { return &parsedFlag{f, canonical(input.Size)} }
+func sizeFlag(f usage.Flag) cli.Flag { return &parsedFlag{f, canonical(input.Size)} }
 
 // withParser gives duration and integer flags the syntax of package input.
 func withParser(f cli.Flag) cli.Flag {
@@ -48,7 +42,7 @@ func canonical[T any](parse func(string) (T, error)) func(string) (string, error
 }
 
 func (f *parsedFlag) Apply(set *flag.FlagSet) error {
-	if err := f.libraryFlag.Apply(set); err != nil {
+	if err := f.Flag.Apply(set); err != nil {
 		return err
 	}
 	for _, name := range f.Names() {

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"embed"
+	_ "embed"
 	"fmt"
 	"os"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/input"
 )
 
@@ -98,7 +100,7 @@ func generate(c *cli.Context, g generated) error {
 			text = input.Trim(c.String(f.flag.Name))
 		}
 		if err := f.set(&s, text); err != nil {
-			return &usage{fmt.Sprintf("--%s: %v", f.flag.Name, err), helpFor(c)}
+			return usage.New(fmt.Sprintf("--%s: %v", f.flag.Name, err), usage.HelpFor(c))
 		}
 	}
 	if path, err := os.Executable(); err == nil && siteBinary.MatchString(path) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
@@ -26,10 +27,10 @@ func historyCommand() *cli.Command {
 
 func runHistory(c *cli.Context, cl *client.Client, p *printer) (err error) {
 	if !c.Args().Present() {
-		return &usage{"name the topic to read", "pushctl history --help"}
+		return usage.New("name the topic to read", "pushctl history --help")
 	}
 	if s, err := protocol.ParseSelector(c.Args().First()); err == nil && s.Pattern() {
-		return &usage{fmt.Sprintf("history reads one topic, and %s is a pattern; to read its topics: pushctl subscribe %s --after earliest", s, shellWord(s.String())), helpFor(c)}
+		return usage.New(fmt.Sprintf("history reads one topic, and %s is a pattern; to read its topics: pushctl subscribe %s --after earliest", s, shellWord(s.String())), usage.HelpFor(c))
 	}
 	if err := protocol.CheckTopic(c.Args().First()); err != nil {
 		return err
@@ -80,7 +81,7 @@ func readFilter(c *cli.Context) (types []string, headers map[string][]string, er
 	for _, term := range c.StringSlice("header") {
 		at := strings.IndexAny(term, ":=")
 		if at < 0 {
-			return nil, nil, &usage{fmt.Sprintf("--header: %q is not NAME:VALUE", term), "pushctl " + c.Command.Name + " --help"}
+			return nil, nil, usage.New(fmt.Sprintf("--header: %q is not NAME:VALUE", term), "pushctl "+c.Command.Name+" --help")
 		}
 		name := strings.TrimSpace(term[:at])
 		headers[name] = append(headers[name], strings.TrimSpace(term[at+1:]))

@@ -9,6 +9,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushd/pushd/cluster/peer"
+	"github.com/pushd/pushd/cmd/pushd/internal/config/keyfile"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/cmd/pushd/internal/webpush"
 )
 
@@ -26,7 +28,7 @@ func keygenCommand() *cli.Command {
 				return generateWebPushKey(c, c.Args().First())
 			}
 			if file := c.Args().First(); file != "" {
-				return addClusterKey(file)
+				return keyfile.AddClusterKey(file)
 			}
 			_, err := fmt.Fprintln(c.App.Writer, peer.NewKey())
 			return err
@@ -48,7 +50,7 @@ func generateWebPushKey(c *cli.Context, file string) error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case err == nil && (info.Size() > 0 || !info.Mode().IsRegular()):
-		return &usage{file + " exists; with another Web Push key, every browser must subscribe again, so remove the file first or choose another name", helpFor(c)}
+		return usage.New(file+" exists; with another Web Push key, every browser must subscribe again, so remove the file first or choose another name", usage.HelpFor(c))
 	}
-	return replaceFile(file, []byte(key+"\n"))
+	return keyfile.Replace(file, []byte(key+"\n"))
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/config/keyfile"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
 )
@@ -25,8 +27,8 @@ Existing connections between nodes stay open; a rolling restart closes them.`,
 		Subcommands: []*cli.Command{
 			{Name: "ls", Usage: "list the fingerprints of the keys in a file", ArgsUsage: "FILE", Flags: []cli.Flag{outputFlag()}, Action: withPrinter(anyNumber, listKeys)},
 			{Name: "add", Usage: "append a new key, or the keys of the file FROM (- is stdin)", ArgsUsage: "FILE [FROM]", Action: addKeys},
-			{Name: "use", Usage: "make a key the active (first) key", ArgsUsage: "FILE KEY", Action: changeKeyring(useClusterKey)},
-			{Name: "remove", Usage: "remove an inactive key", ArgsUsage: "FILE KEY", Action: changeKeyring(removeClusterKey)},
+			{Name: "use", Usage: "make a key the active (first) key", ArgsUsage: "FILE KEY", Action: changeKeyring(keyfile.UseClusterKey)},
+			{Name: "remove", Usage: "remove an inactive key", ArgsUsage: "FILE KEY", Action: changeKeyring(keyfile.RemoveClusterKey)},
 			{Name: "status", Usage: "show which keys each node uses and accepts", Flags: clientFlags(), Action: withClient(0, keyringStatus)},
 		},
 	}
@@ -40,9 +42,9 @@ type heldKey struct {
 
 func listKeys(c *cli.Context, p *printer) error {
 	if c.Args().Len() != 1 {
-		return &usage{"specify the key file", helpFor(c)}
+		return usage.New("specify the key file", usage.HelpFor(c))
 	}
-	names, err := clusterKeys(c.Args().First())
+	names, err := keyfile.ClusterKeys(c.Args().First())
 	if err != nil {
 		return err
 	}
@@ -60,7 +62,7 @@ func listKeys(c *cli.Context, p *printer) error {
 
 func addKeys(c *cli.Context) error {
 	if n := c.Args().Len(); n < 1 || n > 2 {
-		return &usage{"specify the key file, and optionally a file with keys to add", helpFor(c)}
+		return usage.New("specify the key file, and optionally a file with keys to add", usage.HelpFor(c))
 	}
 	var more []byte
 	var err error
@@ -72,9 +74,9 @@ func addKeys(c *cli.Context) error {
 		more, err = input.ReadBytes(from)
 	}
 	if err != nil {
-		return &usage{err.Error(), helpFor(c)}
+		return usage.New(err.Error(), usage.HelpFor(c))
 	}
-	added, err := acceptClusterKeys(c.Args().First(), more)
+	added, err := keyfile.AcceptClusterKeys(c.Args().First(), more)
 	for _, name := range added {
 		_, _ = fmt.Fprintln(c.App.Writer, name)
 	}
@@ -84,7 +86,7 @@ func addKeys(c *cli.Context) error {
 func changeKeyring(change func(path, fingerprint string) error) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if c.Args().Len() != 2 {
-			return &usage{"specify the key file and a fingerprint from pushctl keyring ls", helpFor(c)}
+			return usage.New("specify the key file and a fingerprint from pushctl keyring ls", usage.HelpFor(c))
 		}
 		return change(c.Args().Get(0), c.Args().Get(1))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -24,7 +25,7 @@ func leaveCommand() *cli.Command {
 // leave asks the node, and waits until it has reported its removal and stopped responding.
 func leave(c *cli.Context, cl *client.Client, p *printer) error {
 	if servers, _ := serverURLs(c); len(servers) > 1 { // whichever responded first would be removed
-		return &usage{"--server or PUSHD_SERVER must name only the node that is to leave; or remove it by name with 'pushctl cluster rm NODE'", helpFor(c)}
+		return usage.New("--server or PUSHD_SERVER must name only the node that is to leave; or remove it by name with 'pushctl cluster rm NODE'", usage.HelpFor(c))
 	}
 	ctx, cancel := withTimeout(c)
 	defer cancel()

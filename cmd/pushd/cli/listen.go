@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
@@ -53,7 +54,7 @@ type listener struct {
 
 func runListen(c *cli.Context, cl *client.Client, p *printer) error {
 	if status := c.Int("status"); status < 200 || status > 999 {
-		return &usage{fmt.Sprintf("--status: %d is not an HTTP status from 200 to 999", status), helpFor(c)}
+		return usage.New(fmt.Sprintf("--status: %d is not an HTTP status from 200 to 999", status), usage.HelpFor(c))
 	}
 	secret, err := webhookSecret(c)
 	if err != nil {

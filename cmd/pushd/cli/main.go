@@ -1,10 +1,10 @@
 // Package cli is the command line of pushd: one command a file.
 //
 // [Main] is the whole program. Each command that talks to a server does so by
-// package client; agent and dev run nodes, by package node; cluster raft works on
-// stopped ones, by package recovery. Data goes to standard output in the format
-// that --output names, everything else to standard error. Exit codes are stable,
-// since scripts depend on them.
+// package client; agent and dev run nodes, by package node, with the settings that
+// package config reads; cluster raft works on stopped ones, by package recovery.
+// Data goes to standard output in the format that --output names, everything else
+// to standard error. Exit codes are stable, since scripts depend on them.
 package cli
 
 import (
@@ -24,6 +24,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushd/pushd/cmd/pushd/internal/control"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/cmd/pushd/node"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
@@ -117,20 +118,15 @@ func topLevel(c *cli.Context) error {
 		return cli.ShowAppHelp(c)
 	}
 	name := c.Args().First()
-	hint := didYouMean(name, commandNames(c.App.Commands))
+	hint := usage.DidYouMean(name, commandNames(c.App.Commands))
 	for _, command := range c.App.Commands {
-		meant := nearest(name, commandNames(command.Subcommands))
+		meant := usage.Nearest(name, commandNames(command.Subcommands))
 		if exact := meant == name; meant != "" && (hint == "" || exact && command.Name == "cluster") {
 			hint = fmt.Sprintf("; did you mean %s %s?", command.Name, meant)
 		}
 	}
-	return &usage{fmt.Sprintf("unknown command %q%s", name, hint), "pushctl --help"}
+	return usage.New(fmt.Sprintf("unknown command %q%s", name, hint), "pushctl --help")
 }
-
-// usage is a mistake in the command line.
-type usage struct{ reason, help string }
-
-func (u *usage) Error() string { return u.reason + "\nTry '" + u.help + "'." }
 
 func usageError(c *cli.Context, err error, _ bool) error {
 	scope := c.App.Commands
@@ -140,21 +136,13 @@ func usageError(c *cli.Context, err error, _ bool) error {
 	reason := err.Error()
 	if name, ok := strings.CutPrefix(reason, "flag provided but not defined: "); ok {
 		name = dashed(strings.TrimLeft(name, "-"))
-		reason = "unknown flag " + name + didYouMean(name, append(flagNames(scope), "--help"))
+		reason = "unknown flag " + name + usage.DidYouMean(name, append(flagNames(scope), "--help"))
 	}
 	if _, cause, ok := strings.Cut(reason, `" for flag -`); ok && strings.Contains(cause, `: "`) {
 		name, cause, _ := strings.Cut(cause, ": ")
 		reason = dashed(name) + ": " + cause // the cause repeats the value
 	}
-	return &usage{reason, helpFor(c)}
-}
-
-// helpFor is the command line that explains the command.
-func helpFor(c *cli.Context) string {
-	if c.Command == nil || c.Command.HelpName == "" {
-		return "pushctl --help"
-	}
-	return c.Command.HelpName + " --help"
+	return usage.New(reason, usage.HelpFor(c))
 }
 
 // explain adds to an error what to do about it.
@@ -181,7 +169,7 @@ func explain(err error) string {
 }
 
 func exitCode(err error) int {
-	if _, ok := errors.AsType[*usage](err); ok {
+	if _, ok := errors.AsType[*usage.Error](err); ok {
 		return exitUsage
 	}
 	if _, ok := errors.AsType[*node.ConfigError](err); ok {

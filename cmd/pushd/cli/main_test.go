@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/cmd/pushd/node"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
@@ -126,6 +127,9 @@ func TestRefusalsHaveTheirExitCodesAndSayWhatToDo(t *testing.T) {
 			t.Errorf("pushd %s: got exit code %d, said %q, printed %q; want %d and %q", c.args, code, talk, out, c.code, c.want)
 		}
 	}
+	if code, _, talk := pushd("", "config", "check", "--max-event-bytes", "25MB"); code != exitUsage || !strings.Contains(talk, "--max-event-bytes: ") {
+		t.Errorf("25MB: got %d, %s, want the setting's name", code, talk)
+	}
 }
 
 func TestFlagsMayStandAnywhere(t *testing.T) {
@@ -152,7 +156,7 @@ func TestTheNearestNameIsSuggested(t *testing.T) {
 	for word, want := range map[string]string{
 		"publsh": "publish", "topic": "topics", "zzzzzz": "", "": "", "a": "", "-1": "", "--tpe": "--type", "agnet": "agent", "pbu": "",
 	} {
-		got := didYouMean(word, []string{"publish", "pub", "topics", "agent", "-o", "-s", "--type"})
+		got := usage.DidYouMean(word, []string{"publish", "pub", "topics", "agent", "-o", "-s", "--type"})
 		if want != "" {
 			want = fmt.Sprintf("; did you mean %s?", want)
 		}
@@ -267,7 +271,7 @@ func TestErrorsHaveTheirExitCodes(t *testing.T) {
 		err  error
 		want int
 	}{
-		{&usage{}, exitUsage},
+		{&usage.Error{}, exitUsage},
 		{fmt.Errorf("node n1: %w", &node.ConfigError{}), exitUsage},
 		{protocol.BadTopic.Errorf("x"), exitUsage},
 		{protocol.NoSuchTopic.Errorf("x"), exitNotFound},

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
 )
 
 // A burst of clients that connect leaves about as much garbage as they keep, and
@@ -30,7 +32,7 @@ func keepSmall(ctx context.Context) {
 	before := readMemory()
 	given := before
 	for {
-		applyMemoryLimit(os.DirFS("/")) // a container can be resized while it runs
+		config.ApplyMemoryLimit(os.DirFS("/")) // a container can be resized while it runs
 		select {
 		case <-ctx.Done():
 			return

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -54,11 +55,11 @@ func partitionsCommand() *cli.Command {
 func onPartition(arguments int, what func(id uint16, nodes []string) protocol.ClusterChange) cli.ActionFunc {
 	return withClient(arguments, func(c *cli.Context, cl *client.Client, p *printer) error {
 		if c.Args().Len() != arguments {
-			return &usage{fmt.Sprintf("%s requires %s", c.Command.Name, c.Command.ArgsUsage), helpFor(c)}
+			return usage.New(fmt.Sprintf("%s requires %s", c.Command.Name, c.Command.ArgsUsage), usage.HelpFor(c))
 		}
 		id, err := strconv.ParseUint(c.Args().First(), 10, 16)
 		if err != nil {
-			return &usage{fmt.Sprintf("invalid partition %q: expected a number, starting at 0", c.Args().First()), helpFor(c)}
+			return usage.New(fmt.Sprintf("invalid partition %q: expected a number, starting at 0", c.Args().First()), usage.HelpFor(c))
 		}
 		return change(c, cl, p, what(uint16(id), c.Args().Tail()))
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -33,7 +34,7 @@ func splitCommand() *cli.Command {
 
 func splitPartitions(c *cli.Context, cl *client.Client, p *printer) error {
 	if !c.IsSet("to") {
-		return &usage{"missing --to: the new partition count, such as --to 6", helpFor(c)}
+		return usage.New("missing --to: the new partition count, such as --to 6", usage.HelpFor(c))
 	}
 	ctx, cancel := withTimeout(c)
 	defer cancel()

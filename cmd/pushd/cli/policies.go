@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/retention"
@@ -43,7 +44,7 @@ The command warns before it removes unfinished events, and asks on a terminal.`,
 func onPolicy(do func(c *cli.Context, cl *client.Client, p *printer, pattern string) error) cli.ActionFunc {
 	return withClient(1, func(c *cli.Context, cl *client.Client, p *printer) error {
 		if !c.Args().Present() {
-			return &usage{"name the topic or pattern, such as 'orders.**'", helpFor(c)}
+			return usage.New("name the topic or pattern, such as 'orders.**'", usage.HelpFor(c))
 		}
 		return do(c, cl, p, c.Args().First())
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -32,7 +33,7 @@ func runPresence(c *cli.Context, cl *client.Client, p *printer) error {
 	topic := c.Args().First()
 	switch {
 	case topic == "":
-		return &usage{"specify a topic", "pushctl presence --help"}
+		return usage.New("specify a topic", "pushctl presence --help")
 	case c.Bool("watch"):
 		return watchPresence(c, cl, p, topic)
 	case c.Bool("count"):

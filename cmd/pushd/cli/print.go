@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
 )
@@ -27,7 +28,7 @@ func newPrinter(c *cli.Context) (*printer, error) {
 	case "table", "json", "ndjson":
 		return &printer{c.App.Writer, format}, nil
 	}
-	return nil, &usage{fmt.Sprintf("--output: %q is not table, json or ndjson", format), helpFor(c)}
+	return nil, usage.New(fmt.Sprintf("--output: %q is not table, json or ndjson", format), usage.HelpFor(c))
 }
 
 // anyNumber of arguments is for commands that look at all of them.

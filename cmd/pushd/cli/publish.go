@@ -16,6 +16,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
@@ -89,7 +90,7 @@ func contentType(c *cli.Context) (string, error) {
 	case !c.Bool("json") || isJSONType(given):
 		return given, nil
 	case c.IsSet("content-type"):
-		return "", &usage{fmt.Sprintf("--json cannot be combined with --content-type %q", given), helpFor(c)}
+		return "", usage.New(fmt.Sprintf("--json cannot be combined with --content-type %q", given), usage.HelpFor(c))
 	}
 	return "application/json", nil
 }
@@ -108,7 +109,7 @@ func applyJSON(c *cli.Context, event *client.Event) (err error) {
 		err = wire.CheckJSON(event.Data)
 	}
 	if err != nil {
-		return &usage{"--json: the data is not JSON: " + err.Error(), helpFor(c)}
+		return usage.New("--json: the data is not JSON: "+err.Error(), usage.HelpFor(c))
 	}
 	return nil
 }
@@ -138,7 +139,7 @@ func untilDone[T any](ctx context.Context, ended <-chan struct{}, read func() (T
 // readEvent returns the event that the command line describes.
 func readEvent(c *cli.Context) (event client.Event, o client.PublishOptions, err error) {
 	refuse := func(format string, args ...any) (client.Event, client.PublishOptions, error) {
-		return event, o, &usage{fmt.Sprintf(format, args...), "pushctl publish --help"}
+		return event, o, usage.New(fmt.Sprintf(format, args...), "pushctl publish --help")
 	}
 	if n := c.Args().Len(); n < 1 || n > 2 {
 		return refuse("publish takes a topic and the data (or - for standard input), got %d arguments", n)
@@ -193,7 +194,7 @@ func publishLines(ctx context.Context, c *cli.Context, cl *client.Client, event 
 	if !readsStdin(c) {
 		file, err := os.Open(c.Args().Get(1))
 		if err != nil {
-			return &usage{"--lines reads a file or standard input: " + err.Error(), helpFor(c)}
+			return usage.New("--lines reads a file or standard input: "+err.Error(), usage.HelpFor(c))
 		}
 		defer file.Close()
 		in = file

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/wire"
@@ -36,7 +37,7 @@ func (r recipient[T]) command(name, usageText string, flags []cli.Flag, do func(
 		Name: name, Usage: usageText, ArgsUsage: r.argument, Flags: append(clientFlags(), flags...),
 		Action: withClient(1, func(c *cli.Context, cl *client.Client, p *printer) error {
 			if c.Args().First() == "" {
-				return &usage{r.missing, helpFor(c)}
+				return usage.New(r.missing, usage.HelpFor(c))
 			}
 			return do(c, cl, p, c.Args().First())
 		}),

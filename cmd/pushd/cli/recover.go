@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
 	"github.com/pushd/pushd/cmd/pushd/recovery"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
@@ -167,7 +168,7 @@ func recoverCluster(c *cli.Context, p *printer) error {
 }
 
 func readInspection(path string) (in recovery.Inspection, err error) {
-	text, err := input.ReadFile(localPath(path))
+	text, err := input.ReadFile(config.LocalPath(path))
 	if err != nil {
 		return in, fmt.Errorf("--survivor: %w; create the file with pushctl cluster raft inspect -o json", err)
 	}

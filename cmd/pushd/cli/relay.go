@@ -14,7 +14,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
 	"github.com/pushd/pushd/cmd/pushd/internal/outbox"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/input"
 )
 
@@ -42,16 +44,16 @@ func relayPostgres(c *cli.Context) error {
 	table, err := outbox.ParseTable(input.Trim(c.String("table")))
 	switch {
 	case c.Args().Present(): // not quoted: it is probably a URL with a password
-		return &usage{"unexpected argument; pass the connection URL with --database", helpFor(c)}
+		return usage.New("unexpected argument; pass the connection URL with --database", usage.HelpFor(c))
 	case err != nil:
-		return &usage{"--table " + err.Error(), helpFor(c)}
+		return usage.New("--table "+err.Error(), usage.HelpFor(c))
 	case c.Bool("print-schema"):
 		_, err := io.WriteString(c.App.Writer, table.Schema())
 		return err
 	}
 	o, err := relayOptions(c)
 	if err != nil {
-		return &usage{err.Error(), helpFor(c)}
+		return usage.New(err.Error(), usage.HelpFor(c))
 	}
 	cl, err := newClient(c)
 	if err != nil {
@@ -90,10 +92,10 @@ func readDatabase(c *cli.Context) (database *outbox.Database, err error) {
 	case file == "":
 		source = "--database"
 		text, err = input.ParseSecretURL(c.String("database"))
-	case strings.Contains(file, "://") || strings.Contains(file, "=") && !exists(file):
+	case strings.Contains(file, "://") || strings.Contains(file, "=") && !config.Exists(file):
 		err = errors.New("expected a file name; pass a connection string with --database")
 	default:
-		text, err = input.ReadSecret(localPath(file), input.ParseSecretURL)
+		text, err = input.ReadSecret(config.LocalPath(file), input.ParseSecretURL)
 	}
 	if err == nil && text.Reveal() == "" {
 		err = errors.New("a connection URL is required, such as postgres://app@db.internal/shop")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
@@ -42,9 +43,9 @@ func listScheduled(c *cli.Context, cl *client.Client, p *printer) error {
 	q, limit := protocol.ScheduledQuery{Pattern: c.Args().First(), After: c.String("after")}, c.Int("limit")
 	switch {
 	case c.Args().Present() && input.Trim(q.Pattern) == "":
-		return &usage{"the pattern is empty; omit it to list all topics", helpFor(c)}
+		return usage.New("the pattern is empty; omit it to list all topics", usage.HelpFor(c))
 	case limit < 1:
-		return &usage{"--limit must be at least 1", helpFor(c)}
+		return usage.New("--limit must be at least 1", usage.HelpFor(c))
 	}
 	rows := []scheduledRow{}
 	for more := true; more; more = q.After != "" && len(rows) < limit { // the server also limits a page's bytes
@@ -73,7 +74,7 @@ func listScheduled(c *cli.Context, cl *client.Client, p *printer) error {
 func cancelScheduled(c *cli.Context, cl *client.Client, _ *printer) error {
 	topic, key := c.Args().First(), c.Args().Get(1)
 	if key == "" {
-		return &usage{"name the topic and the key of the event, as 'pushctl scheduled ls' shows them", helpFor(c)}
+		return usage.New("name the topic and the key of the event, as 'pushctl scheduled ls' shows them", usage.HelpFor(c))
 	}
 	wasPending, err := cl.CancelScheduled(c.Context, topic, key)
 	if err == nil && !wasPending {

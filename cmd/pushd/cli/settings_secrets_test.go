@@ -13,6 +13,10 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/cmd/pushd/internal/testfile"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 )
 
 // realSecret is valid as every kind of secret. Its start, secretMark, must never be shown.
@@ -29,12 +33,12 @@ var secretForms = map[string][]secretForm{
 	"auth-hs256-key-file": {{"f", map[string]string{"f": "// production\r\n%s\r\n"}}},
 	"webhook-proxy":       {{value: "http://u:%s@127.0.0.1:1"}, {value: "u:%s@127.0.0.1:1"}},
 	"otlp-endpoint":       {{value: "http://u:%s@127.0.0.1:1"}},
-	pusherAppSetting:      {{value: "1:k:%s"}},
-	pusherAppsFileName: {
+	"pusher-app":          {{value: "1:k:%s"}},
+	"pusher-apps-file": {
 		{"f", map[string]string{"f": "- id: 1\n  key: k\n  secret: >-\n    %s\n"}},
 		{"f", map[string]string{"f": "- {id: 1, key: k, secret_file: s}", "s": "# production\n%s\n"}},
 	},
-	sourcesFileName: {
+	"sources-file": {
 		{"f", map[string]string{"f": "- name: s\n  scheme: github\n  topic: t\n  secrets:\n  - >-\n    %s\n"}},
 		{"f", map[string]string{"f": "- {name: s, scheme: standard, topic: t, secret_file: s}", "s": "# production\n%s\n"}},
 	},
@@ -48,35 +52,37 @@ func TestEverySettingWithASecretUsesTheOneReader(t *testing.T) {
 		t.Skip("uses much data")
 	}
 	soundsSecret := regexp.MustCompile("^\\S*(key|token)|(?i:secret|password|credential)|`URL`|shared key|cluster key")
-	for _, s := range settings() {
-		if soundsSecret.MatchString(s.name+" "+s.usage) && secretForms[s.name] == nil && !slices.Contains(withoutSecret, s.name) {
-			t.Errorf("%s seems to take a secret; add it to secretForms or to withoutSecret", s.name)
+	for _, flag := range config.Flags() {
+		s, name := flag.(usage.Flag), flag.Names()[0]
+		if soundsSecret.MatchString(name+" "+s.GetUsage()) && secretForms[name] == nil && !slices.Contains(withoutSecret, name) {
+			t.Errorf("%s seems to take a secret; add it to secretForms or to withoutSecret", name)
 		}
-		for _, form := range secretForms[s.name] {
+		for _, form := range secretForms[name] {
 			for _, source := range []string{"flag", "variable", "file"} {
-				t.Run(s.name+"/"+source, func(t *testing.T) { testSecretSetting(t, s, form, source) })
+				t.Run(name+"/"+source, func(t *testing.T) { testSecretSetting(t, s, form, source) })
 			}
 		}
 	}
 }
 
-func testSecretSetting(t *testing.T, s setting, form secretForm, source string) {
+func testSecretSetting(t *testing.T, s usage.Flag, form secretForm, source string) {
+	name, isURL := s.Names()[0], strings.Contains(s.GetUsage(), "`URL`")
 	t.Chdir(t.TempDir())
 	t.Setenv("APP_SECRET", realSecret)
 	give := func(secret string) []string {
 		for name, text := range form.files {
-			saveFile(t, name, strings.ReplaceAll(text, "%s", secret))
+			testfile.Save(t, name, strings.ReplaceAll(text, "%s", secret))
 		}
 		value, file, flags := strings.ReplaceAll(form.value, "%s", secret), "", []string{"--config", "c.yaml"}
 		switch source {
 		case "flag":
-			flags = append(flags, "--"+s.name, value)
+			flags = append(flags, "--"+name, value)
 		case "variable":
-			t.Setenv(s.variable(), value)
+			t.Setenv(s.GetEnvVars()[0], value)
 		default:
-			file = fmt.Sprintf("%s: %q\n", s.key(), value)
+			file = fmt.Sprintf("%s: %q\n", strings.ReplaceAll(name, "-", "_"), value)
 		}
-		saveFile(t, "c.yaml", file)
+		testfile.Save(t, "c.yaml", file)
 		return flags
 	}
 	for _, placeholder := range []string{"$UNSET_SIGNING_SECRET", "${UNSET_SIGNING_SECRET}", "$(UNSET_SIGNING_SECRET)", "%UNSET_SIGNING_SECRET%", "{{UNSET_SIGNING_SECRET}}", "env('UNSET_SIGNING_SECRET')"} {
@@ -85,15 +91,15 @@ func testSecretSetting(t *testing.T, s setting, form secretForm, source string) 
 		if code != exitUsage || !strings.Contains(talk, "UNSET_SIGNING_SECRET") {
 			t.Errorf("%s: check exits with %d, %s; want 2 and the placeholder", placeholder, code, talk)
 		}
-		if _, err := loadedConfig(flags); err == nil && !s.isURL() { // another server checks the password of a URL
+		if _, err := loadedConfig(flags); err == nil && !isURL { // another server checks the password of a URL
 			t.Errorf("%s: a node would start", placeholder)
 		}
 	}
 	for _, secret := range []string{realSecret, "$APP_SECRET", "${APP_SECRET}"} {
 		flags := give(secret)
 		cfg, err := loadedConfig(flags)
-		if err != nil || len(cfg.warnings) > 0 {
-			t.Fatalf("%s: got %v, %q, want a valid configuration", secret, err, cfg.warnings)
+		if err != nil || len(cfg.Problems) > 0 {
+			t.Fatalf("%s: got %v, %q, want a valid configuration", secret, err, cfg.Problems)
 		}
 		if all, _ := json.Marshal(cfg.Config); !strings.Contains(string(all), secretMark) && (form.files == nil || len(cfg.PusherApps) > 0) {
 			t.Errorf("%s: the node does not get the secret: %s", secret, all)
@@ -101,22 +107,22 @@ func testSecretSetting(t *testing.T, s setting, form secretForm, source string) 
 		var shown strings.Builder
 		slog.New(slog.NewJSONHandler(&shown, nil)).Info("", "config", cfg.Config)
 		_, out, talk := pushd("", append([]string{"config", "show"}, flags...)...)
-		if fmt.Fprintf(&shown, "%s%s%s%+v%#v", out, talk, cfg.described(), cfg.Config, cfg.Config); strings.Contains(shown.String(), secretMark) {
+		if fmt.Fprintf(&shown, "%s%s%s%+v%#v", out, talk, cfg.Described(), cfg.Config, cfg.Config); strings.Contains(shown.String(), secretMark) {
 			t.Errorf("%s: the secret is shown in %s", secret, &shown)
 		}
 	}
 }
 
 // loadedConfig reads and checks settings as the agent does.
-func loadedConfig(flags []string) (cfg *config, err error) {
-	cfg = new(config)
-	app := &cli.App{Flags: nodeFlags(), Action: func(c *cli.Context) error {
-		read, err := readConfig(c)
+func loadedConfig(flags []string) (cfg *config.Node, err error) {
+	cfg = new(config.Node)
+	app := &cli.App{Flags: config.Flags(), Action: func(c *cli.Context) error {
+		read, err := config.Read(c, version())
 		if err != nil {
 			return err
 		}
 		cfg = read
-		return cfg.check()
+		return cfg.Validate()
 	}}
 	err = app.Run(append([]string{"pushctl"}, flags...))
 	return cfg, err
@@ -137,7 +143,7 @@ func TestTheDebugCommandLineShowsNoSecretSetting(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	if text, _ := io.ReadAll(response.Body); strings.Contains(string(text), secretMark) || !strings.Contains(string(text), "--"+pusherAppSetting) {
+	if text, _ := io.ReadAll(response.Body); strings.Contains(string(text), secretMark) || !strings.Contains(string(text), "--pusher-app") {
 		t.Errorf("got %q, want the flags without their secrets", text)
 	}
 }
@@ -150,16 +156,6 @@ func TestDoubtfulPusherSecretsLoadButFailTheCheck(t *testing.T) {
 		{flags: "--pusher-app $APPS", env: "APPS=1:a:$k9Tq,2:b:t", want: "pusher_app=1:a:xxxxx"},
 		{flags: "--pusher-app ${NO_ID:-1}:a:$PUSHD_AUTH_SECRET", env: "PUSHD_AUTH_SECRET=a, b", want: "pusher_app=1:a:xxxxx"},
 	})
-}
-
-func TestASecretFileHasCommentsButItsOnlyLineMayStartWithAHash(t *testing.T) {
-	file := t.TempDir() + "/secret"
-	for text, want := range map[string]string{"# paste the secret here\n": "", "a\nb\n": "", "#k9Tq\n": "#k9Tq", "$k9Tq": "$k9Tq", powerShell("# app 1\nk9Tq\n"): "k9Tq"} {
-		saveFile(t, file, text)
-		if apps, err := loadApps(t, "- {id: 1, key: k, secret_file: "+file+"}"); (err != nil) != (want == "") || err == nil && apps[0].Secret != want {
-			t.Errorf("%q: got %v, want the secret %q", text, err, want)
-		}
-	}
 }
 
 func TestATokenIsReadAsASecret(t *testing.T) {

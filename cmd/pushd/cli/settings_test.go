@@ -3,32 +3,13 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"unicode/utf16"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/cmd/pushd/internal/testfile"
 )
-
-// powerShell encodes text as the > operator of Windows PowerShell does.
-func powerShell(text string) string {
-	b := []byte{0xff, 0xfe}
-	for _, u := range utf16.Encode([]rune(strings.ReplaceAll(text, "\n", "\r\n"))) {
-		b = append(b, byte(u), byte(u>>8))
-	}
-	return string(b)
-}
-
-func saveFile(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
 
 func runWithInput(in, line string) (out, talk string, code int) {
 	var stdout, stderr bytes.Buffer
@@ -52,16 +33,16 @@ func runSettingCases(t *testing.T, cases []settingCase) {
 				t.Setenv(name, value)
 			}
 			if c.dataIn != "" {
-				saveFile(t, c.dataIn+"/node.json", "{}")
+				testfile.Save(t, c.dataIn+"/node.json", "{}")
 			}
-			saveFile(t, "c.yaml", c.yaml)
-			saveFile(t, "key", powerShell("# key\n"+strings.Repeat("A", 43)+"=\n"))
+			testfile.Save(t, "c.yaml", c.yaml)
+			testfile.Save(t, "key", testfile.PowerShell("# key\n"+strings.Repeat("A", 43)+"=\n"))
 			out, talk, code := runWithInput("", "config show -o json --config c.yaml "+c.flags)
-			var shown struct{ Settings []shownSetting }
+			var shown struct{ Settings []config.ShownSetting }
 			_ = json.Unmarshal([]byte(out), &shown)
-			found := slices.ContainsFunc(shown.Settings, func(s shownSetting) bool { return s.Name+"="+s.Value == c.want })
+			found := slices.ContainsFunc(shown.Settings, func(s config.ShownSetting) bool { return s.Name+"="+s.Value == c.want })
 			if !found && (c.want != "" || code != exitUsage) {
-				t.Errorf("%+q: show exits with %d, %s%v", c, code, talk, slices.DeleteFunc(shown.Settings, func(s shownSetting) bool { return s.Origin == "default" }))
+				t.Errorf("%+q: show exits with %d, %s%v", c, code, talk, slices.DeleteFunc(shown.Settings, func(s config.ShownSetting) bool { return s.Origin == "default" }))
 			}
 			if _, talk, code = runWithInput("", "config check c.yaml "+c.flags); (code == exitOK) != (c.problem == "") || !strings.Contains(talk, c.problem) {
 				t.Errorf("%+q: check exits with %d, %s", c, code, talk)
@@ -75,7 +56,7 @@ func TestEveryWayToWriteAYAMLValueGivesThatValue(t *testing.T) {
 	for _, yaml := range []string{
 		"data_dir: >-\n  store\n", "data_dir: |\n  store\n", "data_dir:\n  store # here\n", "zone: &z store\ndata_dir: *z\n", "data_dir: !!str store",
 		`{"data_dir": "st\u006fre"}`, "%YAML 1.2\n---\ndata_dir: 'store'\n...\n", "? data_dir\n: store\n", "<<: &d {data_dir: store}",
-		"\ufeffdata_dir: store \r\n", powerShell("# ü\ndata_dir: store\n"), "# \xfc\rdata_dir: store\r", "data_dir: ${NO_SUCH_NAME:-store}",
+		"\ufeffdata_dir: store \r\n", testfile.PowerShell("# ü\ndata_dir: store\n"), "# \xfc\rdata_dir: store\r", "data_dir: ${NO_SUCH_NAME:-store}",
 	} {
 		cases = append(cases, settingCase{yaml: yaml, want: "data_dir=store"})
 	}
@@ -146,15 +127,5 @@ func TestAnUpgradedNodeKeepsItsDataDirectory(t *testing.T) {
 		{yaml: "data_dir: store", env: "PUSHD_DATA_DIR=", dataIn: "pushd-data", want: "data_dir=pushd-data", problem: kept},
 		{yaml: "data_dir: store", dataIn: "pushd-data", want: "data_dir=store"},
 		{yaml: "data_dir: ~/a", flags: "--data-dir b", dataIn: "~/a", want: "data_dir=b"},
-	})
-}
-
-func FuzzConfigFile(f *testing.F) {
-	f.Add("zone: &a !!str b\njoin: [*a, [c]]\nlimits:\n  max_readers: >-\n    1\n")
-	f.Add("? data_dir\n: ~/${A:-b}\n<<: {role: *x}\n")
-	f.Fuzz(func(t *testing.T, text string) {
-		if err := parseConfig("c.yaml", []byte(text), &config{origins: map[string]string{}}); err != nil && !strings.HasPrefix(err.Error(), "c.yaml:") {
-			t.Errorf("%q: got %v, want the file's name first", text, err)
-		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/wire"
@@ -53,7 +54,7 @@ The command names them before it writes anything, and asks on a terminal.`,
 // snapshotFile is the one argument of the commands.
 func snapshotFile(c *cli.Context) (string, error) {
 	if c.Args().Len() != 1 {
-		return "", &usage{"name the snapshot's file", helpFor(c)}
+		return "", usage.New("name the snapshot's file", usage.HelpFor(c))
 	}
 	return c.Args().First(), nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -44,7 +45,7 @@ func writeSnapshot(c *cli.Context, path string, save func(io.Writer) error) (siz
 	}
 	if isStandardOutput(c, path) {
 		if _, screen := c.App.Writer.(*terminal); screen {
-			return 0, &usage{"a snapshot is binary; redirect standard output, or name a file", helpFor(c)}
+			return 0, usage.New("a snapshot is binary; redirect standard output, or name a file", usage.HelpFor(c))
 		}
 		return writeCounted(c.App.Writer, save)
 	}
@@ -54,7 +55,7 @@ func writeSnapshot(c *cli.Context, path string, save func(io.Writer) error) (siz
 	target, _ := filepath.EvalSymlinks(path) // "" for a dangling link or an anonymous pipe
 	switch info, err := os.Stat(target); {
 	case err == nil && info.IsDir():
-		return 0, &usage{"it is a directory; name a file in it", helpFor(c)}
+		return 0, usage.New("it is a directory; name a file in it", usage.HelpFor(c))
 	case err == nil && info.Mode().IsRegular():
 		return writeAtomically(target, save)
 	}
@@ -126,7 +127,7 @@ func openSnapshot(c *cli.Context, path string) (s *snapshotSource, err error) {
 		}
 		raw = s.file
 	} else if c.String("token-file") == standardStream {
-		return nil, &usage{"standard input cannot hold both the token and the snapshot; set PUSHD_TOKEN", helpFor(c)}
+		return nil, usage.New("standard input cannot hold both the token and the snapshot; set PUSHD_TOKEN", usage.HelpFor(c))
 	}
 	buffered := bufio.NewReader(raw)
 	start, _ := untilDone(c.Context, nil, func() ([]byte, error) { return buffered.Peek(4) }) // reading the snapshot repeats an error

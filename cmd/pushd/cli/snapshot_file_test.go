@@ -9,6 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/cmd/pushd/internal/testfile"
 )
 
 func TestASnapshotTravelsThroughPipes(t *testing.T) {
@@ -17,14 +20,14 @@ func TestASnapshotTravelsThroughPipes(t *testing.T) {
 	mustPushd(t, "", "publish", "a", "first", "--server", from)
 	mustPushd(t, "", "publish", "b", "second", "--server", from)
 	code, snapshot, talk := pushd("", "snapshot", "save", "-", "--server", from)
-	if code != exitOK || exists("-") || !strings.Contains(talk, "EVENTS") {
+	if code != exitOK || config.Exists("-") || !strings.Contains(talk, "EVENTS") {
 		t.Fatalf("got exit code %d, %s, want the summary on standard error and no file", code, talk)
 	}
 	var packed bytes.Buffer
 	packer := gzip.NewWriter(&packed)
 	_, _ = packer.Write([]byte(snapshot))
 	_ = packer.Close()
-	saveFile(t, "nightly.gz", packed.String())
+	testfile.Save(t, "nightly.gz", packed.String())
 	mustPushd(t, "", "snapshot", "save", "saved.gz", "--server", from)
 	if saved, _ := os.ReadFile("saved.gz"); !bytes.HasPrefix(saved, []byte("\x1f\x8b")) {
 		t.Errorf("saved.gz starts with %.8q, want gzip", saved)
@@ -54,7 +57,7 @@ func TestASnapshotTravelsThroughPipes(t *testing.T) {
 }
 
 func testSnapshotTargets(t *testing.T, server string) {
-	saveFile(t, "real", "old")
+	testfile.Save(t, "real", "old")
 	if syscall.Mkfifo("fifo", 0o600) != nil || os.Symlink("real", "link") != nil || os.Symlink("out", "stdout") != nil {
 		t.Fatal("cannot create the targets")
 	}

@@ -1,14 +1,9 @@
 package cli
 
 import (
-	"reflect"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/pushd/pushd/cmd/pushd/node"
-	"github.com/pushd/pushd/edge/pusher"
-	"github.com/pushd/pushd/protocol/input"
 )
 
 func TestSourcesAreListedWithTheirLastRejection(t *testing.T) {
@@ -25,49 +20,6 @@ func TestRejectionsNameTheirSources(t *testing.T) {
 		if out, _, _ := runWithInput("", "rejections "+flags); !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("%s: got %q, want %s", flags, out, want)
 		}
-	}
-}
-
-func TestALabelInASecretFileGetsAWarning(t *testing.T) {
-	t.Chdir(t.TempDir())
-	saveFile(t, "sources.yaml", "- {name: s, scheme: github, topic: in, secret_file: secret}")
-	for text, want := range map[string]int{"Shop signing key (live)\n" + sourceSecret: 1, "# Shop signing key (live)\n" + sourceSecret: 0, "a passphrase of several words": 0} {
-		saveFile(t, "secret", text)
-		c := &config{sources: "sources.yaml"}
-		if err := c.loadSources(); err != nil || len(c.warnings) != want {
-			t.Errorf("%q: got %v and the warnings %q, want %d", text, err, c.warnings, want)
-		}
-	}
-}
-
-func TestAPublicKeyIsNoSecretOfAPusherApp(t *testing.T) {
-	secret, _ := input.ParseSecret("pk_live_" + sourceSecret)
-	if err := new(appList).add(pusher.App{ID: "1", Key: "k"}, secret); err == nil || !strings.Contains(err.Error(), "publishable") {
-		t.Errorf("got %v, want the kind of key", err)
-	}
-}
-
-func TestAnInvalidLimitIsNamed(t *testing.T) {
-	named := 0
-	for _, s := range settings() {
-		c := new(config)
-		limits := reflect.ValueOf(&c.Limits).Elem()
-		for _, field := range limits.Fields() {
-			if field.Addr().Interface() != s.field(c) {
-				continue
-			}
-			named++
-			field.SetInt(-1)
-			if err := c.Check(); err == nil || !strings.HasPrefix(err.Error(), "--"+s.name+": ") {
-				t.Errorf("%s -1: got %v, want an error that names it", s.name, err)
-			}
-		}
-	}
-	if want := reflect.TypeFor[node.Limits]().NumField(); named != want {
-		t.Errorf("checked %d limits, want %d", named, want)
-	}
-	if code, _, talk := pushd("", "config", "check", "--max-event-bytes", "25MB"); code != exitUsage || !strings.Contains(talk, "--max-event-bytes: ") {
-		t.Errorf("25MB: got %d, %s, want the setting's name", code, talk)
 	}
 }
 

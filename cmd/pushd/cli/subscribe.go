@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
@@ -39,13 +40,13 @@ func subscribeCommand() *cli.Command {
 
 func runSubscribe(c *cli.Context, cl *client.Client, p *printer) error {
 	if !c.Args().Present() {
-		return &usage{"specify at least one topic or pattern", "pushctl subscribe --help"}
+		return usage.New("specify at least one topic or pattern", "pushctl subscribe --help")
 	}
 	if g := c.String("on-gap"); g != "" && g != "error" {
-		return &usage{fmt.Sprintf("--on-gap: %q is not error; omit the flag to continue after gaps", g), "pushctl subscribe --help"}
+		return usage.New(fmt.Sprintf("--on-gap: %q is not error; omit the flag to continue after gaps", g), "pushctl subscribe --help")
 	}
 	if via := c.String("via"); !slices.Contains([]string{"", "ws", "sse", "longpoll", "poll"}, via) {
-		return &usage{fmt.Sprintf("--via: %q is not ws, sse, longpoll or poll", via), "pushctl subscribe --help"}
+		return usage.New(fmt.Sprintf("--via: %q is not ws, sse, longpoll or poll", via), "pushctl subscribe --help")
 	}
 	ctx, cancel := withTimeout(c)
 	defer cancel()

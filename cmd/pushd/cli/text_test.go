@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/testfile"
 )
 
 func TestTokensAreReadAsSavedOrPasted(t *testing.T) {
-	for _, in := range []string{"pk_a\n", "\ufeff pk_a\r\n", powerShell("# billing\npk_a\n"), "Bearer pk_a", `"pk_a"`} {
+	for _, in := range []string{"pk_a\n", "\ufeff pk_a\r\n", testfile.PowerShell("# billing\npk_a\n"), "Bearer pk_a", `"pk_a"`} {
 		if got, err := parseToken([]byte(in)); got != "pk_a" {
 			t.Errorf("%q: got %q, %v, want pk_a", in, got, err)
 		}
@@ -24,10 +26,10 @@ func TestTokensAreReadAsSavedOrPasted(t *testing.T) {
 func TestPublishedLinesHaveNoLineEndings(t *testing.T) {
 	t.Setenv("PUSHD_SERVER", strings.TrimPrefix(startNode(t), "http://")+", ")
 	t.Chdir(t.TempDir())
-	saveFile(t, "events.txt", "from\r\nfile")
+	testfile.Save(t, "events.txt", "from\r\nfile")
 	for i, c := range []struct{ in, args, want string }{
 		{"a\r\n\r\nb\r\n", "-", "a\n\nb\n"},
-		{powerShell("ü\nb\n"), "", "ü\nb\n"},
+		{testfile.PowerShell("ü\nb\n"), "", "ü\nb\n"},
 		{"\ufeff1\n \n2\n\n", "--content-type application/json", "1\n2\n"},
 		{"ignored\n", "events.txt", "from\nfile\n"},
 		{"\x1b[2J\xfc\n", "-", "\x1b[2J\xfc\n"},

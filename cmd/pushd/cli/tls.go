@@ -9,6 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/config/keyfile"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol/input"
 )
 
@@ -25,7 +27,7 @@ Existing files are never overwritten.`,
 		Subcommands: []*cli.Command{
 			{
 				Name: "ca", Usage: "create a certificate authority: ca.crt for clients, and ca.key, which no server needs",
-				Flags:  []cli.Flag{dir, days(maxDays), &cli.StringFlag{Name: "name", Value: "pushd", Usage: "`NAME` of the authority"}},
+				Flags:  []cli.Flag{dir, days(keyfile.MaxDays), &cli.StringFlag{Name: "name", Value: "pushd", Usage: "`NAME` of the authority"}},
 				Action: makeAuthority,
 			},
 			{
@@ -45,9 +47,9 @@ func makeAuthority(c *cli.Context) error {
 		return err
 	}
 	if name := c.String("name"); name == "" || len(name) > 64 {
-		return &usage{"--name: must be 1 to 64 bytes", helpFor(c)}
+		return usage.New("--name: must be 1 to 64 bytes", usage.HelpFor(c))
 	}
-	cert, key, err := newAuthority(c.String("name"), days, time.Now())
+	cert, key, err := keyfile.NewAuthority(c.String("name"), days, time.Now())
 	if err != nil {
 		return err
 	}
@@ -60,19 +62,19 @@ func makeCertificate(c *cli.Context) error {
 		return err
 	}
 	hosts := c.Args().Slice()
-	if len(hosts) == 0 || len(hosts) > maxHosts {
-		return &usage{fmt.Sprintf("name the hosts that clients connect to, 1 to %d of them, such as push.example.com 10.0.0.1", maxHosts), helpFor(c)}
+	if len(hosts) == 0 || len(hosts) > keyfile.MaxHosts {
+		return usage.New(fmt.Sprintf("name the hosts that clients connect to, 1 to %d of them, such as push.example.com 10.0.0.1", keyfile.MaxHosts), usage.HelpFor(c))
 	}
 	for _, host := range hosts {
-		if !validHost(host) {
-			return &usage{fmt.Sprintf("%q is not a host name or address (without scheme and port)", host), helpFor(c)}
+		if !keyfile.ValidHost(host) {
+			return usage.New(fmt.Sprintf("%q is not a host name or address (without scheme and port)", host), usage.HelpFor(c))
 		}
 	}
 	signer, err := loadAuthority(c)
 	if err != nil {
 		return err
 	}
-	cert, key, err := signer.certifyHosts(hosts, days, time.Now())
+	cert, key, err := signer.CertifyHosts(hosts, days, time.Now())
 	if err != nil {
 		return err
 	}
@@ -81,25 +83,25 @@ func makeCertificate(c *cli.Context) error {
 
 func daysOf(c *cli.Context) (int, error) {
 	days := c.Int("days")
-	if days < 1 || days > maxDays {
-		return 0, &usage{fmt.Sprintf("--days: %d is not 1 to %d", days, maxDays), helpFor(c)}
+	if days < 1 || days > keyfile.MaxDays {
+		return 0, usage.New(fmt.Sprintf("--days: %d is not 1 to %d", days, keyfile.MaxDays), usage.HelpFor(c))
 	}
 	return days, nil
 }
 
-func loadAuthority(c *cli.Context) (authority, error) {
+func loadAuthority(c *cli.Context) (keyfile.Authority, error) {
 	certPath, keyPath := filepath.Join(c.String("dir"), "ca.crt"), filepath.Join(c.String("dir"), "ca.key")
 	cert, err := input.ReadPEM(certPath)
 	if err != nil {
-		return authority{}, &usage{err.Error() + "; create an authority with pushctl tls ca, or pass its --dir", helpFor(c)}
+		return keyfile.Authority{}, usage.New(err.Error()+"; create an authority with pushctl tls ca, or pass its --dir", usage.HelpFor(c))
 	}
 	key, err := input.ReadPEM(keyPath)
 	if err != nil {
-		return authority{}, &usage{err.Error() + "; run this where the authority's key is stored", helpFor(c)}
+		return keyfile.Authority{}, usage.New(err.Error()+"; run this where the authority's key is stored", usage.HelpFor(c))
 	}
-	a, err := parseAuthority(cert, key, time.Now())
+	a, err := keyfile.ParseAuthority(cert, key, time.Now())
 	if err != nil {
-		return authority{}, &usage{certPath + " and " + keyPath + ": " + err.Error(), helpFor(c)}
+		return keyfile.Authority{}, usage.New(certPath+" and "+keyPath+": "+err.Error(), usage.HelpFor(c))
 	}
 	return a, nil
 }
@@ -110,10 +112,10 @@ func writePair(c *cli.Context, name string, cert, key []byte) error {
 	if _, err := os.Stat(path + ".crt"); err == nil {
 		return fmt.Errorf("%s.crt already exists; move it or choose another --dir", path)
 	}
-	if err := writeNew(path+".key", key, 0o600); err != nil {
+	if err := keyfile.WriteNew(path+".key", key, 0o600); err != nil {
 		return err
 	}
-	if err := writeNew(path+".crt", cert, 0o644); err != nil {
+	if err := keyfile.WriteNew(path+".crt", cert, 0o644); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(c.App.Writer, "%s.crt\n%s.key\n", path, path)

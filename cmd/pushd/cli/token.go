@@ -9,6 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/cmd/pushd/internal/config/keyfile"
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/input"
@@ -51,10 +54,10 @@ func makeToken(c *cli.Context) error {
 	}
 	caps, err := parseCaps(c)
 	if err != nil {
-		return &usage{"--cap: " + err.Error(), helpFor(c)}
+		return usage.New("--cap: "+err.Error(), usage.HelpFor(c))
 	}
 	if c.Duration("ttl") <= 0 {
-		return &usage{"--ttl must be above zero, such as 1h; omit it for an API key that never expires", helpFor(c)}
+		return usage.New("--ttl must be above zero, such as 1h; omit it for an API key that never expires", usage.HelpFor(c))
 	}
 	var made string
 	if c.Bool("api-key") {
@@ -63,7 +66,7 @@ func makeToken(c *cli.Context) error {
 		made, err = signToken(c, caps)
 	}
 	if protocol.CodeOf(err) == protocol.BadToken {
-		return &usage{err.Error(), helpFor(c)}
+		return usage.New(err.Error(), usage.HelpFor(c))
 	}
 	if err == nil {
 		_, err = fmt.Fprintln(c.App.Writer, made)
@@ -72,15 +75,15 @@ func makeToken(c *cli.Context) error {
 }
 
 func signToken(c *cli.Context, caps map[string][]string) (string, error) {
-	file := localPath(c.String("auth-hs256-key-file"))
+	file := config.LocalPath(c.String("auth-hs256-key-file"))
 	if file == "" {
-		return "", &usage{"specify the node's secrets with --auth-hs256-key-file; pushctl keygen FILE creates one", helpFor(c)}
+		return "", usage.New("specify the node's secrets with --auth-hs256-key-file; pushctl keygen FILE creates one", usage.HelpFor(c))
 	}
 	rate, err := strconv.ParseFloat(input.Trim(c.String("rate")), 64)
 	if c.IsSet("rate") && (err != nil || rate <= 0) {
-		return "", &usage{fmt.Sprintf("--rate: %q is not a number above zero, such as 10 or 0.5; omit it for no limit", c.String("rate")), helpFor(c)}
+		return "", usage.New(fmt.Sprintf("--rate: %q is not a number above zero, such as 10 or 0.5; omit it for no limit", c.String("rate")), usage.HelpFor(c))
 	}
-	return signHS256(file, auth.TokenSpec{
+	return keyfile.SignHS256(file, auth.TokenSpec{
 		ID: c.String("jti"), Rate: rate, CapClaim: input.Trim(c.String("auth-cap-claim")),
 		Subject: c.String("sub"), Cap: caps, Info: json.RawMessage(c.String("info")),
 		Issuer: input.Trim(c.String("iss")), Audience: input.Trim(c.String("aud")), Lifetime: c.Duration("ttl"),
@@ -88,14 +91,14 @@ func signToken(c *cli.Context, caps map[string][]string) (string, error) {
 }
 
 func makeAPIKey(c *cli.Context, caps map[string][]string) (string, error) {
-	file := localPath(c.String("auth-keys-file"))
+	file := config.LocalPath(c.String("auth-keys-file"))
 	switch {
 	case file == "":
-		return "", &usage{"specify the API key file with --auth-keys-file; it is created if needed", helpFor(c)}
+		return "", usage.New("specify the API key file with --auth-keys-file; it is created if needed", usage.HelpFor(c))
 	case c.IsSet("rate") || c.IsSet("jti"):
-		return "", &usage{"--rate and --jti apply only to tokens, not to API keys", helpFor(c)}
+		return "", usage.New("--rate and --jti apply only to tokens, not to API keys", usage.HelpFor(c))
 	case c.String("sub") == "":
-		return "", &usage{"specify the owner of the key with --sub", helpFor(c)}
+		return "", usage.New("specify the owner of the key with --sub", usage.HelpFor(c))
 	}
 	if c.IsSet("info") {
 		warnf(c, "--info is ignored: only tokens carry presence info")
@@ -105,7 +108,7 @@ func makeAPIKey(c *cli.Context, caps map[string][]string) (string, error) {
 		at := time.Now().Add(c.Duration("ttl")).UTC().Truncate(time.Second)
 		expires = &at
 	}
-	return addAPIKey(file, c.String("sub"), caps, expires)
+	return keyfile.AddAPIKey(file, c.String("sub"), caps, expires)
 }
 
 // parseCaps reads what stands behind --cap.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
@@ -38,7 +39,7 @@ func revocationKey(c *cli.Context) (protocol.Revocation, error) {
 	subjects := c.StringSlice("sub")
 	switch all := slices.Concat(subjects, c.StringSlice("jti")); {
 	case len(all) != 1 || all[0] == "":
-		return protocol.Revocation{}, &usage{"specify exactly one --sub NAME or --jti ID", helpFor(c)}
+		return protocol.Revocation{}, usage.New("specify exactly one --sub NAME or --jti ID", usage.HelpFor(c))
 	case len(subjects) == 1:
 		return protocol.Revocation{Subject: all[0]}, nil
 	default:
@@ -52,13 +53,13 @@ func revokeTokens(c *cli.Context, cl *client.Client, p *printer) error {
 		return err
 	}
 	if err := r.CheckID(); err != nil { // older nodes accept it
-		return &usage{err.(*protocol.Error).Detail, helpFor(c)}
+		return usage.New(err.(*protocol.Error).Detail, usage.HelpFor(c))
 	}
 	if c.IsSet("until") {
 		if r.Until, err = input.Time(c.String("until")); err != nil {
 			d, notDuration := input.Duration(c.String("until"))
 			if notDuration != nil || d <= 0 {
-				return &usage{fmt.Sprintf("--until: %v; a duration such as 24h also works", err), helpFor(c)}
+				return usage.New(fmt.Sprintf("--until: %v; a duration such as 24h also works", err), usage.HelpFor(c))
 			}
 			r.Until = time.Now().Add(d)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -52,7 +53,7 @@ func removeTopic(c *cli.Context, cl *client.Client, p *printer) error {
 				return err
 			}
 		}
-		return &usage{"name the topic to delete", "pushctl topics rm --help"}
+		return usage.New("name the topic to delete", "pushctl topics rm --help")
 	}
 	name := c.Args().First()
 	if c.Bool("dry-run") && protocol.IsSystemTopic(name) {

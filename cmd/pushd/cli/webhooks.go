@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
@@ -118,7 +119,7 @@ func webhookPatch(c *cli.Context) (p protocol.WebhookPatch, err error) {
 		for _, line := range c.StringSlice("header") {
 			name, value, ok := strings.Cut(line, ":")
 			if !ok {
-				return p, &usage{fmt.Sprintf("--header: %q is not NAME:VALUE", line), helpFor(c)}
+				return p, usage.New(fmt.Sprintf("--header: %q is not NAME:VALUE", line), usage.HelpFor(c))
 			}
 			headers[strings.TrimSpace(name)] = strings.TrimSpace(value)
 		}
@@ -131,14 +132,14 @@ func webhookPatch(c *cli.Context) (p protocol.WebhookPatch, err error) {
 func webhookSecret(c *cli.Context) (string, error) {
 	secret, err := input.ParseSecret(c.String("secret"))
 	if err != nil {
-		return "", &usage{"--secret: " + err.Error(), helpFor(c)}
+		return "", usage.New("--secret: "+err.Error(), usage.HelpFor(c))
 	}
 	return secret.Reveal(), nil
 }
 
 func addWebhook(c *cli.Context, cl *client.Client, p *printer) error {
 	if c.Args().Len() < 2 {
-		return &usage{"name the URL and at least one topic or pattern, such as https://example.com/hook 'orders.**'", helpFor(c)}
+		return usage.New("name the URL and at least one topic or pattern, such as https://example.com/hook 'orders.**'", usage.HelpFor(c))
 	}
 	patch, err := webhookPatch(c)
 	if err != nil {
@@ -230,7 +231,7 @@ func testWebhook(c *cli.Context, cl *client.Client, p *printer, id string) error
 
 func resendWebhook(c *cli.Context, cl *client.Client, p *printer, id string) error {
 	if c.String("topic") == "" || c.Uint64("offset") == 0 {
-		return &usage{"name the event with --topic and --offset; 'pushctl webhooks attempts' lists both", helpFor(c)}
+		return usage.New("name the event with --topic and --offset; 'pushctl webhooks attempts' lists both", usage.HelpFor(c))
 	}
 	t, err := cl.Admin().ResendWebhook(c.Context, id, c.String("topic"), c.Uint64("offset"))
 	return printTest(p, t, err)
