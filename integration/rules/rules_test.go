@@ -174,7 +174,10 @@ func TestNoPackageStartsWorkOnImport(t *testing.T) {
 }
 
 // needTools are the packages that run programs other than Go.
-var needTools = []string{"integration/tool", "integration/netns", "integration/internal/postgres"}
+var needTools = []string{
+	"integration/tool", "integration/netns",
+	"integration/internal/browser", "integration/internal/npm", "integration/internal/postgres", "integration/internal/proxy",
+}
 
 // tier returns the build tag that keeps a test file out of make test, or "". The scripts look for the same line.
 func (s source) tier() string {
@@ -188,7 +191,7 @@ func (s source) tier() string {
 
 func TestMakeTestNeedsOnlyGo(t *testing.T) {
 	for _, s := range sources(t) {
-		if !s.test || s.tier() != "" {
+		if s.tier() != "" || !s.test && slices.Contains(needTools, s.dir) {
 			continue
 		}
 		for _, spec := range s.file.Imports {

@@ -1,0 +1,2 @@
+// Package proxy runs reverse proxies in front of real nodes.
+package proxy
