@@ -2,12 +2,13 @@ package harness
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 
-	_ "github.com/pushd/pushd/cmd/pushd/cli" // so that go test notices changes to the binary
+	"github.com/pushd/pushd/cmd/pushd/cli"
 )
 
 // Binary is the pushd that all tests of a run start, built from this checkout
@@ -19,6 +20,9 @@ const binaryVariable = "PUSHD_BINARY"
 // provideBinary sets Binary. The first suite builds pushd in the directory shared, where the others find it up to date.
 // Each runs a copy in its own directory, because a run in another checkout may replace that build.
 func provideBinary(shared, own string) error {
+	// go test reuses results while the test binary is the same, so that must contain all of pushd. An import is not
+	// enough, since the linker drops unreachable code.
+	_, _ = fmt.Fprintf(io.Discard, "%p", cli.Main)
 	if Binary = os.Getenv(binaryVariable); Binary != "" {
 		return nil
 	}
