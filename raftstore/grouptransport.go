@@ -309,7 +309,7 @@ func (p *groupTransport) feed() {
 		select {
 		case in := <-p.inbox:
 			matchSnapshot(p.replica, in.command)
-			if !p.deliver(raft.RPC{Command: in.command, RespChan: in.answer}) {
+			if !p.deliver(raft.RPC{Command: p.replica.vouch(in.command), RespChan: in.answer}) {
 				return
 			}
 			select {

@@ -89,6 +89,18 @@ func (g *Group) Promote(ctx context.Context, nodeID string) error {
 	})
 }
 
+// Demote takes the vote of a node's replica, which stays a learner. Only the leader can do it.
+func (g *Group) Demote(ctx context.Context, nodeID string) error {
+	id, ok := g.member(nodeID)
+	if !ok {
+		return nil
+	}
+	if err := g.awaitQuorumWithout(ctx, id); err != nil {
+		return err
+	}
+	return g.change(ctx, func() raft.Future { return g.raft.DemoteVoter(raft.ServerID(id), 0, timeout(ctx)) })
+}
+
 // identify asks a node for the id of its replica.
 func (g *Group) identify(ctx context.Context, nodeID string) (string, error) {
 	if err := g.refuse(ctx); err != nil {
@@ -122,7 +134,7 @@ func (g *Group) remove(ctx context.Context, id string) error {
 }
 
 // awaitQuorumWithout waits until a majority of the voters other than one replica has the present configuration.
-// hashicorp/raft denies its vote to a candidate whose promotion it has missed. If the leader stepped down during a removal
+// Releases up to 0.7 deny their vote to a candidate whose promotion they have missed. If the leader stepped down during a removal
 // that left only such voters, no replica could ever be elected.
 func (g *Group) awaitQuorumWithout(ctx context.Context, id string) error {
 	index := g.LastIndex()

@@ -1,0 +1,40 @@
+package raftstore
+
+import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// In Raft, a replica votes by term and log, whatever its configuration says (section 4.1 of the dissertation). It may have
+// missed the entries that made the candidate a voter, and only a leader can send them. hashicorp/raft refuses such a
+// candidate. But it looks up a request's ID, and gives the vote to its Addr.
+
+// vouch returns a request as hashicorp/raft has to see it: a candidate that may know better gets the ID of a known voter.
+func (g *Group) vouch(command any) any {
+	switch q := command.(type) {
+	case *raft.RequestVoteRequest:
+		vouched := *q
+		vouched.ID = g.voterFor(q.ID, q.LastLogIndex, q.LastLogTerm)
+		return &vouched
+	case *raft.RequestPreVoteRequest:
+		vouched := *q
+		vouched.ID = g.voterFor(q.ID, q.LastLogIndex, q.LastLogTerm)
+		return &vouched
+	}
+	return command
+}
+
+// voterFor returns the id under which a candidate is looked up. Only a newer log can have a configuration that this replica
+// has missed, and only a group without a leader needs it. So a removed replica still cannot raise the group's term.
+func (g *Group) voterFor(candidate []byte, lastIndex, lastTerm uint64) []byte {
+	index, term := g.lastEntry()
+	if _, led := g.Leader(); led || lastTerm < term || lastTerm == term && lastIndex <= index {
+		return candidate
+	}
+	replicas := g.Replicas()
+	if at := slices.IndexFunc(replicas, func(r Replica) bool { return r.Voter }); at >= 0 {
+		return []byte(replicas[at].ID)
+	}
+	return candidate
+}
