@@ -11,7 +11,7 @@ const maxVoters = 5
 // Catalog returns the nodes that should hold the catalog. The first voters of
 // them are to vote. All nodes that live or will return hold it. replicas are the
 // present ones, true for those with a vote; these come first, so that votes do
-// not move without need. Other votes are spread over zones.
+// not move without need. They do move if the catalog then survives the loss of any zone.
 func Catalog(nodes []Candidate, replicas, gone map[string]bool) (members []string, voters int) {
 	nodes = slices.SortedFunc(slices.Values(nodes), func(a, b Candidate) int { return cmp.Compare(a.ID, b.ID) })
 	var voting, full, down, others []Candidate
@@ -19,7 +19,7 @@ func Catalog(nodes []Candidate, replicas, gone map[string]bool) (members []strin
 		_, holds := replicas[n.ID]
 		switch {
 		case gone[n.ID] && !n.Alive:
-		case replicas[n.ID] && !gone[n.ID]:
+		case replicas[n.ID] && !gone[n.ID] && n.Role != RoleEdge:
 			voting = append(voting, n)
 		case n.Role == RoleEdge || gone[n.ID]:
 			if n.Alive || holds {
@@ -32,6 +32,12 @@ func Catalog(nodes []Candidate, replicas, gone map[string]bool) (members []strin
 		}
 	}
 	voters = votesAmong(len(voting) + len(full) + len(down))
+	for count := voters; count >= 3; count -= 2 { // with most nodes in one zone, three votes may do what five cannot
+		if chosen, rest := acrossZones(slices.Concat(voting, full), count); len(chosen) == count {
+			voting, full, voters = chosen, rest, count
+			break
+		}
+	}
 	for len(full) > 0 && len(voting) < voters {
 		at := nextZone(voting, full)
 		voting = append(voting, full[at])
@@ -44,6 +50,20 @@ func Catalog(nodes []Candidate, replicas, gone map[string]bool) (members []strin
 		members = append(members, n.ID)
 	}
 	return members, voters
+}
+
+// acrossZones chooses up to count nodes, the first ones if it can, so that no zone has half of that count.
+func acrossZones(nodes []Candidate, count int) (chosen, rest []Candidate) {
+	inZone := map[string]int{}
+	for _, n := range nodes {
+		if len(chosen) < count && inZone[n.Zone] < count/2 {
+			chosen = append(chosen, n)
+			inZone[n.Zone]++
+		} else {
+			rest = append(rest, n)
+		}
+	}
+	return chosen, rest
 }
 
 // votesAmong returns how many of nodes vote. Above two, an even number of voters

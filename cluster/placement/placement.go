@@ -109,11 +109,13 @@ func (p *placement) step(part PartitionView, rf int) (PartitionView, bool) {
 }
 
 // best returns the usable node without a replica that shares its zone with the
-// fewest replicas and holds the fewest itself.
+// fewest lasting replicas and holds the fewest itself.
 func (p *placement) best(replicas []string) (best string, ok bool) {
 	inZone := map[string]int{}
 	for _, id := range replicas {
-		inZone[p.nodes[id].Zone]++
+		if !p.gone[id] {
+			inZone[p.nodes[id].Zone]++
+		}
 	}
 	for _, id := range p.order {
 		if slices.Contains(replicas, id) {

@@ -20,7 +20,7 @@ type Move struct {
 }
 
 // Moves returns the replica moves of [Rebalance] in order. A caller can apply only the first and ask again: each move
-// adds a zone to a partition or evens the load, so that ends.
+// spreads a partition over zones or evens the load, so that ends.
 func Moves(nodes []Candidate, parts []PartitionView, gone map[string]bool) []Move {
 	return moveAll(nodes, slices.Clone(parts), gone)
 }
@@ -49,19 +49,19 @@ func Transfer(nodes []Candidate, parts []PartitionView, gone map[string]bool, id
 	return changedParts(parts, evenLeads(nodes, next, gone, &id))
 }
 
-// moveApart finds a replica to move to a zone that has none of its partition. Each move adds a zone, so this ends.
+// moveApart finds a replica to move to a zone that has fewer of its partition. Each move lowers the crowding, so this ends.
 func moveApart(nodes []Candidate, parts []PartitionView, gone map[string]bool) (at int, replicas []string) {
 	p := newPlacement(nodes, parts, gone)
 	for i, part := range parts {
 		to, ok := p.best(part.Replicas)
-		if !ok {
+		if !ok || p.isReplacing(part) {
 			continue
 		}
 		most := -1 // replicas of the node that gives one away
 		for place, from := range part.Replicas {
 			moved := slices.Clone(part.Replicas)
 			moved[place] = to
-			if p.load[from] > most && p.zones(moved) > p.zones(part.Replicas) {
+			if p.load[from] > most && p.crowding(moved) < p.crowding(part.Replicas) {
 				most, replicas = p.load[from], moved
 			}
 		}
@@ -85,12 +85,12 @@ func moveOne(nodes []Candidate, parts []PartitionView, gone map[string]bool) (at
 			}
 			for i, part := range parts {
 				place := slices.Index(part.Replicas, from)
-				if place < 0 || slices.Contains(part.Replicas, to) {
+				if place < 0 || p.isReplacing(part) || slices.Contains(part.Replicas, to) {
 					continue
 				}
 				moved := slices.Clone(part.Replicas)
 				moved[place] = to
-				if p.zones(moved) >= p.zones(part.Replicas) {
+				if p.crowding(moved) <= p.crowding(part.Replicas) {
 					return i, moved
 				}
 			}
@@ -99,12 +99,19 @@ func moveOne(nodes []Candidate, parts []PartitionView, gone map[string]bool) (at
 	return 0, nil
 }
 
-func (p *placement) zones(replicas []string) int {
-	zones := map[string]bool{}
+// isReplacing reports whether [Place] has yet to finish a partition. Its zones are not final until then.
+func (p *placement) isReplacing(part PartitionView) bool {
+	return slices.ContainsFunc(part.Replicas, func(id string) bool { return p.gone[id] })
+}
+
+// crowding counts the pairs of replicas that share a zone.
+func (p *placement) crowding(replicas []string) (pairs int) {
+	inZone := map[string]int{}
 	for _, id := range replicas {
-		zones[p.nodes[id].Zone] = true
+		pairs += inZone[p.nodes[id].Zone]
+		inZone[p.nodes[id].Zone]++
 	}
-	return len(zones)
+	return pairs
 }
 
 // evenLeads spreads the leaders of all partitions except fixed.

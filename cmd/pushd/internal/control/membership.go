@@ -73,12 +73,12 @@ func (m *membership) converge(ctx context.Context, want wantedReplicas) (busy bo
 			voting++
 		}
 	}
-	for _, id := range want.nodes {
+	for i, id := range want.nodes {
 		vote, have := votes[id]
 		switch {
 		case !have && m.reachable(id) && (want.mayAdd == nil || want.mayAdd(id)):
 			return m.change(ctx, want.group, "add replica", id, want.group.AddLearner)
-		case have && !vote && voting < want.voters:
+		case have && !vote && i < want.voters:
 			if caughtUp(want.group, id) {
 				if dead := m.deadVoter(want.group); dead != "" {
 					return m.change(ctx, want.group, "remove dead replica", dead, want.group.Remove)
@@ -88,7 +88,7 @@ func (m *membership) converge(ctx context.Context, want wantedReplicas) (busy bo
 			busy = true
 		}
 	}
-	return m.removeOne(ctx, want, voting) || busy
+	return m.removeOne(ctx, want, voting) || m.demoteOne(ctx, want, votes) || busy
 }
 
 // retire removes a replica whose node restarted it empty. It is then added like
@@ -145,6 +145,20 @@ func (m *membership) removeOne(ctx context.Context, want wantedReplicas, voting 
 		return m.change(ctx, want.group, "hand over", want.nodes[0], want.transfer)
 	}
 	return m.change(ctx, want.group, "remove replica", id, want.group.Remove)
+}
+
+// demoteOne takes one surplus vote, once all wanted voters vote and respond. A leader hands over first.
+func (m *membership) demoteOne(ctx context.Context, want wantedReplicas, votes map[string]bool) bool {
+	voters, learners := want.nodes[:want.voters], want.nodes[want.voters:]
+	at := slices.IndexFunc(learners, func(id string) bool { return votes[id] })
+	lags := func(id string) bool { return !votes[id] || id != m.dir.NodeID && !caughtUp(want.group, id) }
+	switch {
+	case at < 0 || len(voters) == 0 || slices.ContainsFunc(voters, lags):
+		return false
+	case learners[at] == m.dir.NodeID:
+		return m.change(ctx, want.group, "hand over", voters[0], want.transfer)
+	}
+	return m.change(ctx, want.group, "demote replica", learners[at], want.group.Demote)
 }
 
 // caughtUp reports whether a follower has answered lately and lacks almost
