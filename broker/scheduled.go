@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"slices"
 	"time"
 
@@ -72,6 +73,17 @@ func (s Scheduler) Stats() (list []ScheduledStats) {
 	for _, p := range s.b.replicas() {
 		stats := p.PendingStats(s.b.options.Now())
 		list = append(list, ScheduledStats{Partition: p.ID(), Events: stats.Events, Bytes: stats.Bytes, LimitBytes: scheduled.MaxBytes, Lateness: stats.Lateness})
+	}
+	return list
+}
+
+// Warnings describes the partitions that this node leads and whose pending events approach the limit.
+func (s Scheduler) Warnings() (list []string) {
+	for _, stats := range s.Stats() {
+		if stats.Bytes >= scheduled.CrowdedBytes && s.b.batcherOf(stats.Partition) != nil {
+			list = append(list, fmt.Sprintf("partition %d holds %d MiB of scheduled events; from %d MiB, scheduling fails with schedule_full, except for senders that hold little; to find them: pushctl scheduled ls",
+				stats.Partition, stats.Bytes>>20, stats.LimitBytes>>20))
+		}
 	}
 	return list
 }

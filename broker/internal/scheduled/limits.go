@@ -4,6 +4,14 @@ package scheduled
 const MaxBytes = 64 << 20
 
 const (
+	// ReserveBytes is the room beyond MaxBytes, for senders that hold at most ShareBytes.
+	ReserveBytes = 8 << 20
+	ShareBytes   = 1 << 20
+	// CrowdedBytes is the size from which the status warns.
+	CrowdedBytes = MaxBytes / 4 * 3
+)
+
+const (
 	// itemOverhead is what an item counts beyond its key and event. Replicas must agree on it, so it never changes.
 	itemOverhead = 176
 

@@ -15,6 +15,7 @@ type index = btree.BTreeG[*Item]
 type Set struct {
 	byName, byDue *index
 	bytes         int
+	shares        shares
 	lastSeq       uint64
 	used          bool
 
@@ -23,7 +24,7 @@ type Set struct {
 
 // New returns an empty set.
 func New() *Set {
-	return &Set{byName: btree.NewG(treeDegree, lessByName), byDue: btree.NewG(treeDegree, lessByDue)}
+	return &Set{byName: btree.NewG(treeDegree, lessByName), byDue: btree.NewG(treeDegree, lessByDue), shares: shares{}}
 }
 
 // Read returns the set that [View.Write] has encoded. The caller checks r.Err.
@@ -68,17 +69,17 @@ func (s *Set) Put(item *Item) {
 func (s *Set) insert(item *Item) {
 	if old, replaced := s.byName.ReplaceOrInsert(item); replaced {
 		s.byDue.Delete(old)
-		s.bytes -= old.Size()
+		s.count(old, -1)
 	}
 	s.byDue.ReplaceOrInsert(item)
-	s.bytes += item.Size()
+	s.count(item, 1)
 }
 
 // Remove removes an item that is in the set.
 func (s *Set) Remove(item *Item) {
 	s.byName.Delete(item)
 	s.byDue.Delete(item)
-	s.bytes -= item.Size()
+	s.count(item, -1)
 }
 
 // RemoveTopic removes a topic's events, and reports whether it had any.
@@ -113,7 +114,7 @@ func (s *Set) removeAll(items []*Item, keeps func(topic string) bool) {
 		return
 	}
 	for _, item := range items {
-		s.bytes -= item.Size()
+		s.count(item, -1)
 	}
 	s.byName, s.byDue = filter(s.byName, lessByName, keeps), filter(s.byDue, lessByDue, keeps)
 }

@@ -1,0 +1,38 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/scheduled"
+)
+
+// GrantReserve returns a publish command in which senders that hold little may schedule beyond the partition's limit. The
+// command is not finished yet: see [command.FinishPublish].
+func (p *Replica) GrantReserve(entry []byte) []byte {
+	if p.PendingStats(time.Time{}).Bytes < scheduled.CrowdedBytes {
+		return entry
+	}
+	c, err := command.Decode(entry, nil)
+	if err != nil || !p.raiseLimits(c.Proposals) {
+		return entry
+	}
+	granted := command.AppendPublishHead(make([]byte, 0, len(entry)), c.Time, c.IDKey, len(c.Proposals))
+	for i := range c.Proposals {
+		granted = command.AppendProposal(granted, &c.Proposals[i])
+	}
+	return granted
+}
+
+func (p *Replica) raiseLimits(proposals []command.Proposal) (raised bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	reserve := p.pending.Reserve()
+	for _, q := range proposals {
+		if q.Step != nil && q.Step.Limit > 0 && reserve.Admits(scheduled.NewItem(q.Step.Key, q.Event, 0, 0)) {
+			q.Step.Limit += scheduled.ReserveBytes
+			raised = true
+		}
+	}
+	return raised
+}
