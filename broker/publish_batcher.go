@@ -183,7 +183,7 @@ func (b *batcher) propose(ctx context.Context, batch []*submission) {
 	for _, s := range batch {
 		entry = append(entry, s.proposals...)
 	}
-	result, err := b.proposePublish(ctx, command.FinishPublish(entry))
+	result, err := b.proposePublish(ctx, command.FinishPublish(b.partition.GrantReserve(entry)))
 	results, ok := result.([]command.Result)
 	if err == nil && (!ok || len(results) != events) {
 		err = fmt.Errorf("the partition returned %v", result)
@@ -206,7 +206,9 @@ func (b *batcher) proposePublish(ctx context.Context, entry []byte) (any, error)
 	if err := b.prepare(ctx); err != nil {
 		return nil, err
 	}
-	if command.IsScheduled(entry) {
+	if command.IsNumbered(entry) {
+		b.broker.options.RaiseFloor(ctx, internode.NumberedBatches)
+	} else if command.IsScheduled(entry) {
 		b.broker.options.RaiseFloor(ctx, internode.ScheduledEvents)
 	}
 	return b.replicate(ctx, command.AppendRooms(entry, b.partition.Rooms(entry, (maxEntries-1)*command.MaxEvents)))

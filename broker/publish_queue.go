@@ -11,6 +11,7 @@ import (
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/dedupe"
+	"github.com/pushd/pushd/broker/internal/lanes"
 	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/protocol"
@@ -31,6 +32,7 @@ type queue struct {
 	released bool                // the next batch need not wait for the [commitGate]
 	senders  int                 // goroutines that send what waits, one batch at a time each
 	sending  map[string]struct{} // topics of the batches under way
+	lanes    lanes.Pool
 
 	unanswered [catalog.MaxPartitions]int32 // publishes that wait or are in flight, by [pending.routedBy]
 }
@@ -208,9 +210,8 @@ func (q *queue) nextBatch(sent []*pending) (batch, refused []*pending, why []com
 	return batch, refused, why
 }
 
-// send sends a batch to the leader of the partition and answers each event. Events that were certainly not stored are
-// tried again until their deadline. Events that may have been stored are tried again only if replicas recognise
-// duplicates of them.
+// send sends a batch to the leader of the partition and answers each event. It retries until their deadline. Beside
+// nodes that cannot number batches, events that may have been stored are retried only if replicas recognise duplicates of them.
 func (q *queue) send(batch []*pending) {
 	latest := batch[0].deadline
 	for _, p := range batch {
@@ -229,6 +230,9 @@ func (q *queue) send(batch []*pending) {
 
 // deliver is the retry loop of send. unknown is the error of an attempt that may have stored the batch, or nil.
 func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
+	if lane := q.number(ctx, batch); lane != nil {
+		defer q.freeLane(lane)
+	}
 	for {
 		results, err := q.broker.propose(ctx, q.partition, batch)
 		if err == nil {
@@ -243,7 +247,7 @@ func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
 			q.refuse(batch, q.refusal(err, unknown))
 			return
 		}
-		if !noEffect {
+		if !noEffect && !isRepeatable(batch) {
 			batch = q.keepRepeatable(batch, q.refusal(err, unknown))
 		}
 		if len(batch) == 0 {
@@ -287,8 +291,7 @@ func (b *Broker) propose(ctx context.Context, partition uint16, batch []*pending
 	if here := b.batcherOf(partition); here != nil {
 		return here.submit(ctx, &submission{events: len(batch), proposals: req[head:], haveIDs: haveIDs, local: true})
 	}
-	once := slices.ContainsFunc(batch, func(p *pending) bool { return !p.IsRepeatable() })
-	answer, err := b.callLeader(ctx, partition, MethodPublish, req, once)
+	answer, err := b.callLeader(ctx, partition, MethodPublish, req, !isRepeatable(batch))
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/internal/lanes"
 	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -16,7 +17,7 @@ import (
 const (
 	version        = 1
 	versionMakesID = 2 // a publish; the key for generated event ids follows the time
-	newestVersion  = versionMakesID + versionScheduled
+	newestVersion  = versionMakesID + versionNumbered
 )
 
 const (
@@ -51,6 +52,7 @@ const (
 	flagProducer             // a producer's id, epoch and sequence number follow
 	flagMakeID               // the event has no id yet
 	flagStep                 // a step follows
+	flagBatch                // the lane, number and size of a batch follow
 )
 
 // Proposal is one publish as the log carries it.
@@ -68,6 +70,9 @@ type Proposal struct {
 	// Step, unless nil, changes the topic's pending events instead of publishing. The Time of its [Result] is the due
 	// time, and the Offset is 1 if the key was pending.
 	Step *scheduled.Step
+
+	// Batch, unless nil, numbers this proposal and some that follow it, so that replicas apply them once.
+	Batch *lanes.Batch
 }
 
 // IsRepeatable reports whether replicas recognise a second copy of the event.
@@ -91,7 +96,7 @@ func (p *Proposal) Size() int {
 
 func AppendProposal(dst []byte, p *Proposal) []byte {
 	dst = append(dst, flagNamed*wire.Bit(p.Named)|flagIfMatch*wire.Bit(p.IfMatch != nil)|flagProducer*wire.Bit(p.Producer != nil)|
-		flagMakeID*wire.Bit(p.Event.ID == "")|flagStep*wire.Bit(p.Step != nil))
+		flagMakeID*wire.Bit(p.Event.ID == "")|flagStep*wire.Bit(p.Step != nil)|flagBatch*wire.Bit(p.Batch != nil))
 	if p.IfMatch != nil {
 		dst = binary.AppendUvarint(dst, *p.IfMatch)
 	}
@@ -101,6 +106,9 @@ func AppendProposal(dst []byte, p *Proposal) []byte {
 	}
 	if p.Step != nil {
 		dst = p.Step.Append(dst)
+	}
+	if p.Batch != nil {
+		dst = p.Batch.Append(dst)
 	}
 	return wire.AppendEvent(dst, &p.Event)
 }
@@ -117,6 +125,9 @@ func ReadProposal(r *wire.BinaryReader) (p Proposal) {
 	}
 	if flags&flagStep != 0 {
 		p.Step = new(scheduled.ReadStep(r))
+	}
+	if flags&flagBatch != 0 {
+		p.Batch = new(lanes.ReadBatch(r, MaxEvents))
 	}
 	p.Event = r.ReadEvent()
 	return p
@@ -143,6 +154,9 @@ func skipConditions(r *wire.BinaryReader) (flags byte) {
 	}
 	if flags&flagStep != 0 {
 		scheduled.ReadStep(r)
+	}
+	if flags&flagBatch != 0 {
+		lanes.ReadBatch(r, MaxEvents)
 	}
 	return flags
 }

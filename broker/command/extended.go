@@ -15,14 +15,19 @@ func FinishPublish(entry []byte) []byte {
 	if r.Uvarint(); entry[0] == versionMakesID {
 		r.Fixed64()
 	}
+	var flags byte
 	for range r.Count(MaxEvents, MinProposalBytes) {
-		if skipConditions(r)&flagStep != 0 {
-			entry[0] += versionScheduled
-			return entry
+		if flags |= skipConditions(r); flags&flagBatch != 0 {
+			break
 		}
 		r.SkipEvent()
 	}
-	if r.SawExtended() {
+	switch {
+	case flags&flagBatch != 0:
+		entry[0] += versionNumbered
+	case flags&flagStep != 0:
+		entry[0] += versionScheduled
+	case r.SawExtended():
 		entry[0] += versionExtended
 	}
 	return entry

@@ -10,7 +10,7 @@ const versionScheduled = 8
 // it is correct whichever cancels, replacements and other such entries precede it in the log.
 const PublishDue Kind = 16
 
-// IsScheduled reports whether an entry needs peer protocol 12.
+// IsScheduled reports whether an entry needs peer protocol 12 or a later one.
 func IsScheduled(entry []byte) bool { return len(entry) > 0 && entry[0] > versionScheduled }
 
 // EncodePublishDue returns a [PublishDue] that stops once it has published the given events or bytes.

@@ -30,10 +30,11 @@ const (
 	LoggedTrims                      // webhooks hold events too, also against age, and the leader logs what held topics lose
 	ScheduledEvents                  // partitions hold events that are published later
 	ReportedClocks                   // a node responds to [Clock]
+	NumberedBatches                  // replicas recognise a repeated batch, even of events without ids
 )
 
 // Newest returns the peer protocol version of this build. It is not a constant, because it rises between releases.
-func Newest() uint8 { return 12 }
+func Newest() uint8 { return 13 }
 
 var since = [...]uint8{
 	CheckedFrames:   2,
@@ -70,6 +71,8 @@ var since = [...]uint8{
 	LoggedTrims: 11,
 
 	ScheduledEvents: 12,
+
+	NumberedBatches: 13,
 }
 
 // Since returns the first peer protocol version that has the feature.

@@ -45,6 +45,7 @@ const (
 	CatalogEnd     uint8 = 217 // how far the catalog's leader has applied its log
 	Leases         uint8 = 218 // a step of a consumer's pull, ack, nack or extend
 	Floor          uint8 = 219 // data that needs a peer protocol version is about to be stored
+	Reach          uint8 = 220 // which live nodes the called node cannot call
 	Rejections     uint8 = 236 // the requests that the called node has refused lately
 	Repair         uint8 = 240 // rebuild a replica
 	Pusher         uint8 = 244 // a query about the called node's Pusher connections

@@ -70,15 +70,8 @@ func (p *Replica) Apply(index uint64, entry []byte) any {
 func (p *Replica) applyCommand(c *command.Command) any {
 	switch c.Kind {
 	case command.Publish:
-		results := make([]command.Result, len(c.Proposals))
 		p.records, p.rooms = make([]segment.Record, len(c.Proposals)), roomsOf(c.Rooms)
-		for i := range c.Proposals {
-			if q := &c.Proposals[i]; q.Step != nil {
-				results[i] = p.applyStep(q, c.Time)
-			} else {
-				results[i] = p.publish(q, c.IDKey)
-			}
-		}
+		results := p.applyProposals(c)
 		p.trimGrown()
 		clear(c.Proposals) // they refer to the entry
 		p.proposals, p.rooms = c.Proposals, nil

@@ -28,10 +28,11 @@ const (
 	stateWithHolds    = 5    // version 4 with the flag hasHolds
 	stateWithTrims    = 6    // version 5 with the flag hasTrims
 	stateWithPending  = 7    // version 6 with the flag hasPending
+	stateWithLanes    = 8    // version 7 with the last batch of each lane, before the pending events
 	stateChunk        = 1024 // topics that are written at once
 )
 
-// Flags of state versions 4 to 7. The parts that they announce follow in this order.
+// Flags of state versions 4 to 8. The parts that they announce follow in this order.
 const (
 	hasPolicies  = 1 << iota
 	hasExtended  // events with a sender or an end were stored; it has no part
@@ -41,13 +42,17 @@ const (
 	hasHolds     // the policies' part has the holders; this part has their progress from before replays
 	hasTrims     // the holders have the rules of peer protocol 11; this part has the time of the last restore
 	hasPending   // scheduling was used; this part has the pending events. It is the last bit of the byte
+	hasLanes     // the version says so
 )
 
 // stateFlags returns what the state has beyond version 2. p.mu is held.
-func (p *Replica) stateFlags() byte {
-	flags := hasPolicies*wire.Bit(p.policies.isLogged()) | hasExtended*wire.Bit(p.extended) | hasForgotten*wire.Bit(p.tombstones.Dropped.Stored) |
+func (p *Replica) stateFlags() int {
+	flags := int(hasPolicies*wire.Bit(p.policies.isLogged()) | hasExtended*wire.Bit(p.extended) | hasForgotten*wire.Bit(p.tombstones.Dropped.Stored) |
 		hasLineage*wire.Bit(p.lineage.Load().isUsed()) | hasHolds*wire.Bit(p.policies.logged.Load().Holds()) | hasTrims*wire.Bit(p.Policies().Trims()) |
-		hasPending*wire.Bit(p.pending.Used())
+		hasPending*wire.Bit(p.pending.Used()))
+	if p.lanes.Used() {
+		flags |= hasLanes
+	}
 	if u := p.policies.unlogged; u.stored || u.upTo > 0 && flags > hasPolicies {
 		flags |= hasUnlogged
 	}
@@ -81,6 +86,9 @@ func (p *Replica) decodeOptional(version byte, r *wire.BinaryReader) error {
 	if flags&hasTrims != 0 {
 		p.restoredAt = int64(r.Uvarint())
 	}
+	if version >= stateWithLanes {
+		p.lanes.Read(r)
+	}
 	if flags&hasPending != 0 {
 		p.pending = scheduled.Read(r)
 	}
@@ -103,7 +111,9 @@ type snapshotSegment struct {
 // encodeHead encodes what comes before the topics. p.mu is held.
 func (p *Replica) encodeHead(topicCount int) []byte {
 	b := []byte{stateVersion}
-	if flags := p.stateFlags(); flags&hasPending != 0 {
+	if flags := p.stateFlags(); flags&hasLanes != 0 {
+		b[0] = stateWithLanes
+	} else if flags&hasPending != 0 {
 		b[0] = stateWithPending
 	} else if flags&hasTrims != 0 {
 		b[0] = stateWithTrims
@@ -139,7 +149,7 @@ func (p *Replica) encodeRest(segments []*segment.Segment) []byte {
 	b = append(binary.AppendUvarint(b, p.lostQuorum), 1)
 	flags := p.stateFlags()
 	if flags > hasPolicies {
-		b = append(b, flags)
+		b = append(b, byte(flags))
 	}
 	b = p.lineage.Load().appendTo(p.tombstones.Dropped.Append(p.policies.appendTo(b)))
 	if flags&hasUnlogged != 0 {
@@ -150,6 +160,9 @@ func (p *Replica) encodeRest(segments []*segment.Segment) []byte {
 	}
 	if flags&hasTrims != 0 {
 		b = binary.AppendUvarint(b, uint64(p.restoredAt))
+	}
+	if flags&hasLanes != 0 {
+		b = p.lanes.Append(b)
 	}
 	return b
 }
@@ -192,8 +205,8 @@ func (s *Snapshot) writeState(to io.Writer) error {
 }
 
 func checkStateVersion(v byte) error {
-	if v < stateVersion || v > stateWithPending {
-		return fmt.Errorf("snapshot of version %d, this pushd reads version %d to %d; start it with the version that wrote it", v, stateVersion, stateWithPending)
+	if v < stateVersion || v > stateWithLanes {
+		return fmt.Errorf("snapshot of version %d, this pushd reads version %d to %d; start it with the version that wrote it", v, stateVersion, stateWithLanes)
 	}
 	return nil
 }

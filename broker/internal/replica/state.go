@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/dedupe"
+	"github.com/pushd/pushd/broker/internal/lanes"
 	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
@@ -20,6 +21,7 @@ type replicatedState struct {
 	tombstones    *topics.Tombstones
 	dedupe        *dedupe.IDs
 	producers     *dedupe.Producers
+	lanes         *lanes.Table
 	consumers     consumer.Set
 	beforeRewind  rewinds
 	pending       *scheduled.Set
@@ -41,6 +43,6 @@ type replicatedState struct {
 func newReplicatedState() replicatedState {
 	return replicatedState{
 		topics: topics.NewTable(), tombstones: topics.NewTombstones(), dedupe: dedupe.NewIDs(), producers: dedupe.NewProducers(),
-		consumers: consumer.Set{}, beforeRewind: rewinds{}, pending: scheduled.New(),
+		consumers: consumer.Set{}, beforeRewind: rewinds{}, pending: scheduled.New(), lanes: lanes.NewTable(),
 	}
 }

@@ -34,6 +34,8 @@ const (
 	FormatTrims = 5
 	// FormatScheduled is the same for version 12.
 	FormatScheduled = 6
+	// FormatNumbered is the same for version 13.
+	FormatNumbered = 7
 
 	// PeersFile stores the other nodes' last gossip addresses.
 	PeersFile = "peers.json"
@@ -117,8 +119,8 @@ func (d *Dir) load() error {
 	if err := json.Unmarshal(text, &d.Identity); err != nil || d.NodeID == "" {
 		return fmt.Errorf("%s is damaged (%v); if the other replicas are healthy, move the data directory away and join again as a new node", filepath.Join(d.Path, identityFile), err)
 	}
-	if d.Format < identityFormat || d.Format > FormatScheduled {
-		return fmt.Errorf("%s has format %d, this pushd knows format %d; use the pushd that wrote it", d.Path, d.Format, FormatScheduled)
+	if d.Format < identityFormat || d.Format > FormatNumbered {
+		return fmt.Errorf("%s has format %d, this pushd knows format %d; use the pushd that wrote it", d.Path, d.Format, FormatNumbered)
 	}
 	if d.Left {
 		return d.MayNotReturn()

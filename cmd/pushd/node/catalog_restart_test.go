@@ -108,6 +108,7 @@ func TestRemovingTheLastOlderNodeCompletesAnUpgrade(t *testing.T) {
 
 func TestAnOlderNodeInAnUpgradedClusterIsReportedAndWeakensNoPolicyChange(t *testing.T) {
 	inSim(t, func(t *testing.T, s *sim) {
+		s.adjust = func(c *Config) { c.Protocols = [2]uint8{1, internode.ScheduledEvents.Since()} } // later ones would refuse the node
 		s.found()
 		time.Sleep(10 * time.Second)
 		s.fillTopic("a", 10)

@@ -17,7 +17,7 @@ func TestOlderNodesAreRejectedOnceTheyCannotReadTheData(t *testing.T) {
 	for name, use := range map[string]func(revoking){
 		"revocation": func(s revoking) { s.revoke("ann", time.Time{}) },
 		"sender": func(s revoking) {
-			if err := s.node(0).broker.PublishBatch(s.Context(), []protocol.Publish{{Event: protocol.Event{Topic: "a", Sender: "ann"}}})[0].Err; err != nil {
+			if err := s.node(0).broker.PublishBatch(s.Context(), []protocol.Publish{{Event: protocol.Event{Topic: "a", ID: "1", Sender: "ann"}}})[0].Err; err != nil {
 				s.Fatal(err)
 			}
 		},
@@ -74,6 +74,7 @@ func TestDataDirectoriesAreMarkedBeforeDataEndsRollback(t *testing.T) {
 			_, err := s.node(0).broker.Publish(s.Context(), &protocol.Publish{Event: protocol.Event{Topic: "a"}, Schedule: &protocol.Schedule{Delay: new(time.Hour)}})
 			return err
 		}},
+		"publish without an id": {internode.NumberedBatches, internode.NumberedBatches, 7, func(s revoking) error { return publish(s, "a") }},
 		"when_full": {internode.LoggedTrims, internode.Holds, 4, func(s revoking) error {
 			return policies{s.node(0)}.Put(s.Context(), protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullReject})
 		}},

@@ -95,7 +95,7 @@ func (s *simSplits) read(r *splitReader, n *Node, pages, limit int) error {
 	return err
 }
 
-// pipeline publishes runs of events on one node without waiting. Those of a topic must be stored in order.
+// pipeline publishes runs of events on one node without waiting. Those of a topic must be stored in order. Half have no id.
 func (s *simSplits) pipeline(chance *rand.Rand) {
 	for next := 0; s.tick(time.Millisecond); {
 		n := s.node(chance.IntN(simMachines))
@@ -103,11 +103,14 @@ func (s *simSplits) pipeline(chance *rand.Rand) {
 		var answered sync.WaitGroup
 		for i := 0; n != nil && i < len(results) && s.awaitTurn(); i++ {
 			list := []protocol.Publish{newEvent(splitTopic(chance.IntN(splitTopics)), fmt.Sprint("p", next))}
-			next++
+			if next++; next%2 == 0 {
+				list[0].Event.ID = ""
+			}
 			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 			answered.Add(1)
 			n.broker.Submit(ctx, list, func(got []broker.Result) {
 				results[i] = got[0]
+				results[i].ID = string(list[0].Event.Data) // the ledger knows events by their payloads
 				answered.Done()
 			})
 			cancel()

@@ -145,8 +145,7 @@ func (s *sim) keepPublishing(chance *rand.Rand, pause time.Duration, batch func(
 	}
 }
 
-// compareAndSet publishes events that must come right after the last one it knows of. Half of them have an id, by which
-// nodes try again.
+// compareAndSet publishes events that must come right after the last one it knows of. Half of them have an id.
 func (s *sim) compareAndSet(chance *rand.Rand, client int) {
 	var last uint64
 	for next := 0; s.tick(s.pace * time.Duration(chance.Int64N(int64(300*time.Millisecond)))); next++ {

@@ -187,7 +187,10 @@ func TestANewCursorWaitsOnANodeWithAStaleTable(t *testing.T) {
 func seedFirstChild(s *sim, voters []string) (broker.Splitter, catalog.Split) {
 	n := s.node(s.leader())
 	parent, _ := broker.SplitterOf(n.broker, 0)
-	time.Sleep(time.Millisecond) // the splitter, which would cancel the attempt, runs at round times
+	// The splitter would cancel the attempt. It runs after news from gossip or the catalog, and then rests for half a second.
+	time.Sleep(5 * time.Second)
+	s.putPolicy(protocol.Policy{Pattern: fmt.Sprint("unused.", time.Now().Unix()), MaxEvents: 1})
+	time.Sleep(100 * time.Millisecond)
 	split, err := parent.Freeze(s.Context(), n.catalog.Current().Routing())
 	s.wrong(errors.Join(err, n.probe().Seed(s.Context(), voters, split)))
 	return parent, split
