@@ -68,6 +68,7 @@ type Cluster struct {
 	bound   netip.AddrPort      // of the gossip listener; invalid with Options.Transport
 	seeds   *JoinList
 	events  eventQueue
+	udp     udpWatch
 	fatal   chan error    // capacity 1
 	joined  chan struct{} // closed once another member was seen
 	stop    context.CancelFunc

@@ -80,6 +80,7 @@ func (c *Cluster) config() (*memberlist.Config, error) {
 	m.LogOutput = logWriter{c}
 	d := delegate{c}
 	m.Delegate, m.Events, m.Conflict, m.Merge, m.Alive = d, d, d, d, d
+	m.Ping = &c.udp
 	if len(c.options.Keys) > 0 {
 		keyring, err := c.options.Keys.GossipKeyring()
 		if err != nil {
@@ -118,5 +119,6 @@ type logWriter struct{ c *Cluster }
 func (w logWriter) Write(line []byte) (int, error) {
 	w.c.log.Debug("gossip", "text", strings.TrimSpace(string(line)))
 	w.c.hearPing(string(line))
+	w.c.hearFallback(string(line))
 	return len(line), nil
 }

@@ -350,7 +350,7 @@ func (l *Link) welcome(raw net.Conn) {
 	conn, err := l.secure(l.running, raw, tls.Server)
 	if err != nil {
 		l.untrack(raw)
-		l.log.Debug("peer connection refused", "addr", raw.RemoteAddr().String(), "err", err)
+		l.logRefusal(raw, err)
 		return
 	}
 	_ = conn.SetDeadline(time.Now().Add(helloTimeout))
@@ -359,7 +359,7 @@ func (l *Link) welcome(raw net.Conn) {
 		err = l.check(h)
 	}
 	if err != nil {
-		l.log.Debug("peer connection refused", "addr", conn.RemoteAddr().String(), "err", err)
+		l.logRefusal(conn, err)
 		_, _ = conn.Write(refuseHello(err))
 	} else {
 		_, err = conn.Write([]byte{0, 0})
@@ -384,6 +384,12 @@ func (l *Link) welcome(raw net.Conn) {
 	default:
 		l.untrack(raw) // the kind's listener owns it now
 		l.Listen(h.kind).(*kindListener).give(conn)
+	}
+}
+
+func (l *Link) logRefusal(conn net.Conn, err error) {
+	if !errors.Is(err, io.EOF) { // as after [Link.Knock]
+		l.log.Debug("peer connection refused", "addr", conn.RemoteAddr().String(), "err", err)
 	}
 }
 

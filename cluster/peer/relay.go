@@ -80,6 +80,20 @@ func (l *Link) reach(ctx context.Context, nodeID, addr string) (conn net.Conn, r
 	return nil, false, err
 }
 
+// Knock returns an error unless a node's port accepts a new connection, directly or through another node.
+func (l *Link) Knock(ctx context.Context, nodeID string) error {
+	addr, ok := l.options.Resolve(nodeID)
+	if !ok {
+		return fmt.Errorf("%w: the address of node %s is not known", ErrUnreachable, nodeID)
+	}
+	conn, _, err := l.reach(ctx, nodeID, addr)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	_ = conn.Close()
+	return nil
+}
+
 func (l *Link) relays(nodeID string) []string {
 	if l.options.Relays == nil {
 		return nil

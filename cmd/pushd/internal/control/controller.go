@@ -73,6 +73,7 @@ type Controller struct {
 	repairer      repairer
 	groups        groups
 	disks         *peerDisks
+	reach         *reach
 
 	transferred  pacer                // hand-overs to preferred leaders
 	strayed      map[uint16]time.Time // replicas that are others' now, since when; dropStrays' own
@@ -93,7 +94,7 @@ func New(o Options) *Controller {
 		catalogState: catalog.NewStateMachine(), groups: groups{open: map[uint16]*replica{}}, elections: elections{seen: make(chan struct{}, 1)},
 	}
 	n.time = &timekeeper{n: n, usable: make(chan struct{})}
-	n.disks = newPeerDisks(n)
+	n.disks, n.reach = newPeerDisks(n), &reach{n: n}
 	n.catalog = catalog.NewView(n.catalogState, catalogLog{n})
 	return n
 }
@@ -127,6 +128,7 @@ func (n *Controller) Run(ctx context.Context) {
 	defer n.wg.Wait()
 	n.wg.Go(func() { n.time.run(ctx) })
 	n.wg.Go(func() { n.watchSilence(ctx) })
+	n.wg.Go(func() { n.reach.run(ctx) })
 	n.wg.Go(func() { n.watchElections(ctx) })
 	n.wg.Go(func() { catalogLog{n}.keepPlacement(ctx) })
 	select {

@@ -78,7 +78,8 @@ func (catalogMachine) FreesSpace([]byte) bool { return true }
 // are taken again. It returns false if no disk has any.
 func (n *Controller) leaveFullDisk(ctx context.Context, p uint16, g *raftstore.Group) bool {
 	for _, r := range g.Replicas() {
-		if r.NodeID == n.dir.NodeID || !r.Voter || !n.mayLead(r.NodeID) || !caughtUp(g, r.NodeID) || !n.hasRoom(ctx, r.NodeID) {
+		if r.NodeID == n.dir.NodeID || !r.Voter || !n.mayLead(r.NodeID) || !n.connected(r.NodeID, []string{n.dir.NodeID}) ||
+			!caughtUp(g, r.NodeID) || !n.hasRoom(ctx, r.NodeID) {
 			continue
 		}
 		if n.change(ctx, g, "hand over", r.NodeID, n.transfer(g)) {

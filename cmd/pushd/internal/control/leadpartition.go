@@ -29,7 +29,7 @@ func (n *Controller) leadPartition(ctx context.Context, p uint16, r *replica) {
 		return
 	}
 	want := catalog.Partitions[p]
-	if n.store.Writable() != nil && n.leaveFullDisk(ctx, p, r.Group) {
+	if n.leaveClosedPort(ctx, r.Group) || n.store.Writable() != nil && n.leaveFullDisk(ctx, p, r.Group) {
 		return
 	}
 	mayAdd := func(id string) bool { return !r.releases.recent(id) }
@@ -43,7 +43,8 @@ func (n *Controller) leadPartition(ctx context.Context, p uint16, r *replica) {
 // leaders stay spread.
 func (n *Controller) preferLeader(ctx context.Context, p uint16, g *raftstore.Group, want []string) {
 	first := want[0]
-	if first == n.dir.NodeID || !n.mayLead(first) || !caughtUp(g, first) || !n.transferred.due(time.Now()) || !n.hasRoom(ctx, first) {
+	if first == n.dir.NodeID || !n.mayLead(first) || !caughtUp(g, first) || !n.connected(first, votersOf(g)) ||
+		!n.transferred.due(time.Now()) || !n.hasRoom(ctx, first) {
 		return
 	}
 	if n.change(ctx, g, "hand over", first, n.transfer(g)) {

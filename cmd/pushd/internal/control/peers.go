@@ -24,6 +24,7 @@ const (
 	methodRepair     = internode.Repair
 	methodSeed       = internode.Seed
 	methodFloor      = internode.Floor
+	methodReach      = internode.Reach
 )
 
 // Handlers returns the requests of other nodes that the controller serves, by method.
@@ -35,6 +36,7 @@ func (n *Controller) Handlers() map[uint8]peer.Handler {
 		},
 		methodClock:   n.time.serve,
 		methodFloor:   n.serveFloor,
+		methodReach:   n.reach.serve,
 		methodSeed:    n.seeder.serve,
 		methodRepair:  n.repairer.serve,
 		methodRemoved: func(context.Context, string, []byte) ([]byte, error) { return nil, n.removed() },

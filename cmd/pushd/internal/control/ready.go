@@ -12,7 +12,10 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/internal/health"
 )
 
-var errCutOff = errors.New("this node cannot reach the quorum of any partition")
+var (
+	errCutOff     = errors.New("this node cannot reach the quorum of any partition")
+	errClosedPort = errors.New("other nodes cannot call this node at its peer address; " + checkThePath)
+)
 
 // readiness is what [Controller.Serving] remembers.
 type readiness struct {
@@ -44,13 +47,16 @@ func (n *Controller) awaitsReplicas() bool {
 	})
 }
 
-// cutOff returns an error if the node reaches no partition. An election is given time.
+// cutOff returns an error if the node reaches no partition, or no leader reaches it. An election is given time.
 func (n *Controller) cutOff() error {
+	if _, led := n.catalogGroup.Leader(); !led && n.reach.isClosed() {
+		return errClosedPort
+	}
 	remote, electing := false, false
 	for p, replicas := range n.catalog.Current().Partitions {
 		if r, open := n.groups.get(uint16(p)); !open {
 			remote = remote || n.reachesHalf(replicas)
-		} else if _, known := r.Leader(); known {
+		} else if leader, known := r.Leader(); known && n.reach.failures(n.dir.NodeID, leader) < reportAfter {
 			n.readiness.leaderless.Store(nil)
 			return nil
 		} else {
@@ -104,5 +110,5 @@ func (n *Controller) missing() (list []error) {
 
 // reachesHalf reports whether a partition's replicas may have a quorum. Half can be one, since not all of them vote.
 func (n *Controller) reachesHalf(replicas []string) bool {
-	return 2*len(slices.DeleteFunc(slices.Clone(replicas), n.reachable)) <= len(replicas)
+	return 2*len(slices.DeleteFunc(slices.Clone(replicas), n.responds)) <= len(replicas)
 }

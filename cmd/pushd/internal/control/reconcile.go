@@ -28,6 +28,7 @@ func (n *Controller) reconcile(ctx context.Context) {
 		n.followCatalog()
 		notify(n.splitter.wake)
 		if !n.stopping.Load() { // then it only gives away what it leads
+			n.leaveClosedPort(ctx, n.catalogGroup)
 			n.catalogLeader.pass(ctx)
 			n.leadPartitions(ctx)
 		}

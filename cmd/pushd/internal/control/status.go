@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/cmd/pushd/internal/peercall"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/raftstore"
 )
@@ -38,6 +41,9 @@ type report struct {
 	LogsPolicies bool `json:"logs_policies,omitempty"` // see broker.Retention.Logged
 
 	LogAhead time.Duration `json:"log_ahead,omitempty"` // see Controller.logAhead
+
+	Unreached []string `json:"unreached,omitempty"` // ids of the live nodes that it cannot call
+	NoUDP     []string `json:"no_udp,omitempty"`    // see cluster.Cluster.WithoutUDP
 }
 
 type groupReport struct {
@@ -77,6 +83,7 @@ func (n *Controller) report() report {
 	r := report{Node: n.dir.NodeID, Keys: own.Keys, Settings: own.Warnings, Sources: own.Sources, WebPushKey: own.WebPushKey, Foreign: reportForeign(n.gossip), NoRoom: n.store.Writable() != nil}
 	r.LogsPolicies = broker.RetentionOf(n.broker).Logged()
 	r.LogAhead = n.logAhead()
+	r.Unreached, r.NoUDP = slices.Collect(maps.Keys(n.reach.failing(reportAfter))), n.gossip.WithoutUDP()
 	disk := n.store.Stats()
 	r.Free, r.MinFree = disk.Free, disk.MinFree
 	r.Cores = runtime.GOMAXPROCS(0)
@@ -115,6 +122,7 @@ func (n *Controller) status(ctx context.Context) protocol.ClusterStatus {
 	go func() { clocks <- n.time.problems(ctx) }()
 	reports := n.reports(ctx)
 	s.Problems = <-clocks
+	notePaths(&s, reports)
 	adviseLogTime(&s, reports)
 	adviseSources(&s, reports, n.nodeName)
 	adviseWebPushKeys(&s, reports, n.nodeName)
@@ -145,6 +153,7 @@ func (n *Controller) status(ctx context.Context) protocol.ClusterStatus {
 		s.Partitions = append(s.Partitions, protocol.PartitionStatus{ID: uint16(id), Leader: leader, Replicas: replicas})
 	}
 	s.Problems = append(s.Problems, divergenceProblems(s.Partitions)...)
+	adviseZones(&s)
 	return s
 }
 
@@ -193,9 +202,22 @@ func (n *Controller) nodeStatus(current *catalog.Catalog, peer cluster.Node) pro
 }
 
 // reports asks every living node, including this one. Replicas on a node that
-// does not answer have no position.
+// does not answer have no position, and this node's report lists it as unreached.
 func (n *Controller) reports(ctx context.Context) []report {
-	return decodeReports(n.report(), n.peers.AskAll(ctx, statusTimeout, methodReport, nil))
+	own := n.report()
+	nodes := slices.DeleteFunc(peercall.Living(n.gossip.Nodes()), func(peer cluster.Node) bool { return peer.ID == own.Node })
+	responses, errs := make([][]byte, len(nodes)), make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, peer := range nodes {
+		wg.Go(func() { responses[i], errs[i] = n.peers.Call(ctx, statusTimeout, peer.ID, methodReport, nil) })
+	}
+	wg.Wait()
+	for i, peer := range nodes {
+		if !responded(errs[i]) {
+			own.Unreached = append(own.Unreached, peer.ID)
+		}
+	}
+	return decodeReports(own, slices.DeleteFunc(responses, func(response []byte) bool { return response == nil }))
 }
 
 // reportOf asks one other node, which has to answer fast.
@@ -248,7 +270,8 @@ func (n *Controller) merge(reports []report, group uint16) (leader string, repli
 		}
 	}
 	for _, r := range best.Replicas {
-		replicas = append(replicas, protocol.ReplicaStatus{Node: n.nodeName(r.Node), Voter: r.Voter, Current: own[r.Node].Current, Position: own[r.Node].Position, LagMS: r.LagMS, MissingEvents: mostMissing(own[r.Node].Missing)})
+		cutOff := slices.ContainsFunc(reports, func(of report) bool { return of.Node == best.Leader && slices.Contains(of.Unreached, r.Node) })
+		replicas = append(replicas, protocol.ReplicaStatus{Node: n.nodeName(r.Node), Voter: r.Voter, Current: own[r.Node].Current && !cutOff, Position: own[r.Node].Position, LagMS: r.LagMS, MissingEvents: mostMissing(own[r.Node].Missing)})
 	}
 	if best.Leader != "" && n.reachable(best.Leader) {
 		leader = n.nodeName(best.Leader)

@@ -85,7 +85,7 @@ func describeWait(c *clock.Clock, readings []clock.Reading, storageNodes int) st
 	slices.Sort(reached)
 	text := fmt.Sprintf("the clocks of %d of %d storage nodes must agree within %v, and it reaches %s", storageNodes/2+1, storageNodes, clock.Tolerance, cmp.Or(strings.Join(reached, ", "), "none"))
 	if len(differences) == 0 {
-		return text + "; start the other nodes"
+		return text + startOthers
 	}
 	return text + "; " + strings.Join(differences, ", ") + "; synchronize the clocks, or start more nodes"
 }

@@ -1,0 +1,192 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/cluster"
+	"github.com/pushd/pushd/cluster/peer"
+	"github.com/pushd/pushd/cluster/placement"
+	"github.com/pushd/pushd/cmd/pushd/internal/peercall"
+)
+
+// Gossip says whether a node is up, but not whether its peer port can be reached. So nodes probe that port. A response
+// lists the nodes that the responder cannot reach, which is how a node learns of its own closed port.
+
+const (
+	probePeriod  = time.Second
+	probeTimeout = 900 * time.Millisecond
+	deepEvery    = 4        // rounds, after which the next storage node and the next edge node get a deep probe
+	deepBytes    = 10 << 10 // of a deep probe's request: more than a jumbo frame
+
+	// Failed probes in a row.
+	handOverAfter = 2 // after which a leader hands over
+	reportAfter   = 6 // after which the status and readiness follow; gossip declares a crashed node dead sooner
+)
+
+// reach is what this node knows about calls between live nodes.
+type reach struct {
+	n *Controller
+
+	mu    sync.Mutex         // guards peers
+	peers map[string]contact // by node id
+}
+
+// contact is the result of the probes of one process.
+type contact struct {
+	started  time.Time      // of the process
+	failures int            // in a row
+	theirs   map[string]int // its own failures, by node id; nil unless the last probe got a response with them
+}
+
+// run probes until ctx ends. Rounds fall on multiples of their period, like everything else that wakes an idle node.
+func (r *reach) run(ctx context.Context) {
+	for round := 0; broker.Pause(ctx, probePeriod-time.Duration(time.Now().UnixNano())%probePeriod); round++ {
+		r.probeRound(ctx, round)
+	}
+}
+
+// probeRound probes the nodes whose turn it is, and those with a failure. Storage nodes also call each other in every round,
+// so that leaders move before a publish times out. No node's cost grows with the number of edge nodes.
+func (r *reach) probeRound(ctx context.Context, round int) {
+	var storage, edges []cluster.Node
+	stores := r.n.cfg.Role != placement.RoleEdge
+	for _, node := range peercall.Living(r.n.gossip.Nodes()) {
+		switch {
+		case node.ID == r.n.dir.NodeID || node.ClusterID == "":
+		case node.Role != placement.RoleEdge:
+			storage = append(storage, node)
+		case stores:
+			edges = append(edges, node)
+		}
+	}
+	known, silent := r.keep(slices.Concat(storage, edges)), r.n.silentLearners()
+	troubled := slices.ContainsFunc(storage, func(node cluster.Node) bool {
+		return known[node.ID].failures > 0 || known[node.ID].theirs[r.n.dir.NodeID] > 0
+	})
+	var wg sync.WaitGroup
+	for _, nodes := range [][]cluster.Node{storage, edges} {
+		for i, node := range nodes {
+			deep := known[node.ID].failures > 0 || round%(deepEvery*len(nodes)) == deepEvery*i
+			if deep || silent[node.ID] || node.Role != placement.RoleEdge && (stores || troubled) {
+				wg.Go(func() { r.probe(ctx, node, deep) })
+			}
+		}
+	}
+	wg.Wait()
+}
+
+// silentLearners returns the nodes that ignore the catalog's heartbeats, if this node sends them. Among many edge nodes,
+// that finds a closed port long before its turn.
+func (n *Controller) silentLearners() map[string]bool {
+	if !n.catalogGroup.IsLeader() {
+		return nil
+	}
+	silent, progress := map[string]bool{}, n.catalogGroup.Progress()
+	for id := range n.catalog.Current().Nodes {
+		silent[id] = time.Since(progress[id].At) >= caughtUpWithin
+	}
+	return silent
+}
+
+// keep forgets all processes but the given ones, and returns what is known of those.
+func (r *reach) keep(nodes []cluster.Node) map[string]contact {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	kept := map[string]contact{}
+	for _, node := range nodes {
+		if c, ok := r.peers[node.ID]; ok && c.started.Equal(node.Started) {
+			kept[node.ID] = c
+		}
+	}
+	r.peers = kept
+	return maps.Clone(kept)
+}
+
+// probe calls a node. A deep probe also finds a firewall that spares established connections, and a path that drops large packets.
+func (r *reach) probe(ctx context.Context, node cluster.Node, deep bool) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var padding, response []byte
+	var err error
+	if deep {
+		padding, err = make([]byte, deepBytes), r.n.link.Knock(ctx, node.ID)
+	}
+	if err == nil {
+		response, err = r.n.link.Call(ctx, node.ID, methodReach, padding)
+	}
+	c := contact{started: node.Started}
+	_ = json.Unmarshal(response, &c.theirs) // older releases refuse the method
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !responded(err) {
+		c.failures = r.peers[node.ID].failures + 1
+	}
+	if r.peers[node.ID] = c; c.failures == reportAfter {
+		r.n.log.Warn("a node is up, but does not respond at its peer address; "+checkThePath, "node", node.Name, "addr", node.PeerAddr, "err", err)
+	}
+}
+
+// responded reports whether a call got a response, which may be a refusal.
+func responded(err error) bool {
+	_, refused := errors.AsType[*peer.RemoteError](err)
+	return err == nil || refused
+}
+
+func (r *reach) serve(context.Context, string, []byte) ([]byte, error) {
+	return json.Marshal(r.failing(1))
+}
+
+// failing returns the counts of the nodes whose last probes, at least so many, have failed.
+func (r *reach) failing(least int) map[string]int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	counts := map[string]int{}
+	for id, c := range r.peers {
+		if c.failures >= least {
+			counts[id] = c.failures
+		}
+	}
+	return counts
+}
+
+// failures returns how many of one node's last probes of another have failed, as far as this node knows.
+func (r *reach) failures(from, to string) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if from == r.n.dir.NodeID {
+		return r.peers[to].failures
+	}
+	return r.peers[from].theirs[to]
+}
+
+// blocked reports whether one node cannot call another.
+func (r *reach) blocked(from, to string) bool { return r.failures(from, to) >= handOverAfter }
+
+// isClosed reports whether this node's port is closed: a node that reaches a third has long been unable to call it.
+func (r *reach) isClosed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for caller, c := range r.peers {
+		if c.theirs[r.n.dir.NodeID] < reportAfter {
+			continue
+		}
+		for third := range r.peers {
+			if len(r.peers) == 1 || third != caller && c.theirs[third] == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// responds reports whether a node is up, and this one can call it.
+func (n *Controller) responds(id string) bool {
+	return n.reachable(id) && n.reach.failures(n.dir.NodeID, id) < reportAfter
+}

@@ -1,0 +1,45 @@
+package control
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pushd/pushd/raftstore"
+)
+
+// A leader replicates over connections that it makes itself, so Raft keeps one whose peer port is closed. But no other node
+// can forward a request to it.
+
+// leaveClosedPort hands a group over if one of its voters cannot call this node. It returns false if none would do better.
+func (n *Controller) leaveClosedPort(ctx context.Context, g *raftstore.Group) bool {
+	self := n.dir.NodeID
+	if !g.IsLeader() {
+		return false
+	}
+	others := slices.DeleteFunc(votersOf(g), func(id string) bool { return id == self || !n.responds(id) })
+	if 2*len(others) <= len(votersOf(g)) || !slices.ContainsFunc(others, func(id string) bool { return n.reach.blocked(id, self) }) {
+		return false
+	}
+	slices.SortStableFunc(others, func(a, b string) int { return n.reach.failures(a, self) - n.reach.failures(b, self) })
+	for _, id := range others {
+		if n.connected(id, others) && n.mayLead(id) && caughtUp(g, id) && n.change(ctx, g, "hand over", id, n.transfer(g)) {
+			n.log.Warn("leadership transferred, because other nodes cannot call this one", "group", g.ID(), "node", n.nodeName(id))
+			return true
+		}
+	}
+	return false
+}
+
+// connected reports whether a node and each of some others can call each other.
+func (n *Controller) connected(id string, others []string) bool {
+	return !slices.ContainsFunc(others, func(other string) bool { return n.reach.blocked(id, other) || n.reach.blocked(other, id) })
+}
+
+func votersOf(g *raftstore.Group) (ids []string) {
+	for _, r := range g.Replicas() {
+		if r.Voter {
+			ids = append(ids, r.NodeID)
+		}
+	}
+	return ids
+}
