@@ -78,7 +78,7 @@ func (n *Network) held(from, to addr) (bool, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	a, b := from.host(), to.host()
-	return n.cuts[[2]string{a, b}] || n.paused[a] || n.paused[b], n.moved
+	return n.cuts[[2]string{a, b}] || n.paused[a] || n.paused[b] || n.filtered(from, to), n.moved
 }
 
 // arrivals is what has come for one end of a connection, and is not there yet.

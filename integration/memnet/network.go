@@ -16,6 +16,8 @@ type Network struct {
 	transports map[string]*Transport
 	listeners  map[string]*listener
 	cuts       map[[2]string]bool // from one host to another
+	noStreams  map[route]bool
+	noPackets  map[string]bool    // addresses
 	paused     map[string]bool    // hosts
 	poor       map[string]quality // hosts whose network is bad
 	chance     *rand.Rand
@@ -27,7 +29,7 @@ type Network struct {
 // New makes a network without hosts: they come with their first listener.
 func New() *Network {
 	return &Network{
-		transports: map[string]*Transport{}, listeners: map[string]*listener{},
+		transports: map[string]*Transport{}, listeners: map[string]*listener{}, noStreams: map[route]bool{}, noPackets: map[string]bool{},
 		cuts: map[[2]string]bool{}, paused: map[string]bool{}, poor: map[string]quality{}, chance: rand.New(rand.NewPCG(1, 1)), moved: make(chan struct{}), conns: map[*conn]struct{}{},
 	}
 }
@@ -52,12 +54,14 @@ func (n *Network) Cut(one, other []string) {
 	}
 }
 
-// Heal ends all cuts, and what [Network.Degrade] has done.
+// Heal ends all cuts and blocks, and what [Network.Degrade] has done.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cuts)
 	clear(n.poor)
+	clear(n.noStreams)
+	clear(n.noPackets)
 	n.release()
 }
 
@@ -66,7 +70,7 @@ func (n *Network) parted(a, b addr) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	one, other := a.host(), b.host()
-	return n.cuts[[2]string{one, other}] || n.cuts[[2]string{other, one}] || n.paused[one] || n.paused[other]
+	return n.cuts[[2]string{one, other}] || n.cuts[[2]string{other, one}] || n.paused[one] || n.paused[other] || n.filtered(a, b)
 }
 
 // Listen takes connections at an address.

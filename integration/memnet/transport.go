@@ -66,7 +66,7 @@ func (t *Transport) WriteTo(b []byte, address string) (time.Time, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	to := n.transports[address]
-	if to == nil || n.cuts[[2]string{t.addr.host(), to.addr.host()}] {
+	if to == nil || n.noPackets[address] || n.cuts[[2]string{t.addr.host(), to.addr.host()}] {
 		return now, nil
 	}
 	p := latePacket{t.addr, to, &memberlist.Packet{Buf: bytes.Clone(b), From: t.addr, Timestamp: now}}

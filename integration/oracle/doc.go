@@ -7,6 +7,8 @@
 //	Subscriber     the same for patterns, any start and changing selectors
 //	Acks           no client or backup is shown stale state as current
 //	Liveness       a node either serves or has exited with a message
+//	Service        readers keep receiving what clients publish without ids or retries, and nothing twice
+//	Truth          the status names the cause of failing requests, and invents no problem
 //	Endpoint       a webhook delivers at least once and in order, and repeats little
 //	Leases         a consumer leases each event to one worker at a time, until it is finished
 //	Backlog        a topic refuses jobs exactly while it is full, and stores none that it refused

@@ -15,4 +15,5 @@
 // The suite adds backups, and visits to nodes that have just been started.
 //
 // A request may fail at any time. But a response must be true, and a running node must respond eventually.
+// The clients of a [Service] are stricter: they stay at nodes that a fault spares, where no request may fail.
 package witness

@@ -120,6 +120,21 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"a scheduled event is published with an earlier one", "broker/internal/scheduled/set.go",
 		"if item.Due > now ||", "if item.Due > now+int64(100*time.Millisecond) ||", "before it was due",
 	},
+	{
+		"service: a batch without ids is not retried", "broker/publish_lanes.go", "if isRepeatable(batch) ||", "if true ||", "no service",
+	},
+	{
+		"service: a repeated batch is stored again", "broker/internal/replica/apply_batches.go", "if !applied {", "if true || !applied {", "twice",
+	},
+	{
+		"service: a leader with a closed port stays", "cmd/pushd/internal/control/reach_leader.go", "if !g.IsLeader() {", "if true {", "no service",
+	},
+	{
+		"service: the status omits closed ports", "cmd/pushd/internal/control/status.go", "notePaths(&s, reports)", "", "hides a fault",
+	},
+	{
+		"service: a warning outlasts its cause", "cluster/udp.go", "delete(w.failed, n.Name)", "", "nothing is wrong",
+	},
 }
 
 const (
@@ -156,10 +171,7 @@ func TestSimulationsFindPlantedBugs(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			test, where := "TestClustersSurviveWhatHappensToThem", "."
-			if strings.HasPrefix(bug.name, "clock: ") {
-				test = "TestClustersSurviveWrongClocks"
-			}
+			test, where := finderOf(bug.name), "."
 			if bug.finds == powerCuts {
 				test, where = powerCuts, root+"/raftstore"
 			}
@@ -170,7 +182,7 @@ func TestSimulationsFindPlantedBugs(t *testing.T) {
 			var all []byte
 			for seed := 1; seed <= teethSeeds; seed += teethStep {
 				cmd := exec.Command(program, "-test.timeout", "5m", "-test.run", test)
-				cmd.Dir, cmd.Env = where, append(os.Environ(), fmt.Sprint("PUSHD_SEED=", seed), fmt.Sprint("PUSHD_SEEDS=", teethStep), "TMPDIR="+dir)
+				cmd.Dir, cmd.Env = where, append(os.Environ(), fmt.Sprint("PUSHD_SEED=", seed), fmt.Sprint("PUSHD_SEEDS=", teethStep), fmt.Sprint("PUSHD_SERVICE_SEEDS=", teethStep), "TMPDIR="+dir)
 				if strings.HasPrefix(bug.name, "split: ") {
 					cmd.Env = append(cmd.Env, "PUSHD_SPLITS=1")
 				}
@@ -187,6 +199,17 @@ func TestSimulationsFindPlantedBugs(t *testing.T) {
 			t.Errorf("%s did not find it, want %q:\n%s", test, bug.finds, all)
 		})
 	}
+}
+
+// finderOf returns the simulation that has to find a bug.
+func finderOf(bug string) string {
+	switch {
+	case strings.HasPrefix(bug, "clock: "):
+		return "TestClustersSurviveWrongClocks"
+	case strings.HasPrefix(bug, "service: "):
+		return "TestServiceSurvivesLastingFaults"
+	}
+	return "TestClustersSurviveWhatHappensToThem"
 }
 
 // firstWrong returns the first thing that an oracle said, or a test.

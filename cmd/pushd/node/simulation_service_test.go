@@ -1,0 +1,189 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pushd/pushd/cluster/placement"
+	"github.com/pushd/pushd/integration/nemesis"
+	"github.com/pushd/pushd/integration/witness"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/raftstore"
+)
+
+const (
+	truthWithin      = 30 * time.Second
+	siteReplaceAfter = time.Minute
+	outageFor        = 2 * time.Minute
+)
+
+// site is a simulation of storage nodes in three zones, and one edge node.
+type site struct {
+	*sim
+	storage int
+}
+
+func (s site) Zone(i int) string {
+	if i == s.storage {
+		return ""
+	}
+	return string(rune('a' + i%3))
+}
+
+func (s site) ClosePeerPort(from, to int) { s.net.BlockStreams(host(from), host(to)+":7341") }
+
+func (s site) BlockUDP(i int) { s.net.BlockPackets(host(i) + ":7342") }
+
+// TestServiceSurvivesLastingFaults leaves one outage in place for minutes. Clients that never retry must succeed at all
+// other nodes, and the status must tell the truth. Consecutive seeds go through the outages. One history in four has six
+// storage nodes, so that a lost one is replaced, slowly. PUSHD_SERVICE_SEEDS sets how many are played.
+func TestServiceSurvivesLastingFaults(t *testing.T) {
+	outages := nemesis.Outages(site{})
+	if testing.Short() {
+		t.Skip("plays minutes of whole nodes")
+	}
+	first := number("PUSHD_SEED", 0)
+	for seed := first; seed < first+number("PUSHD_SERVICE_SEEDS", 5); seed++ {
+		t.Run(fmt.Sprint("seed-", seed, " ", outages[seed%len(outages)].Name), func(t *testing.T) {
+			t.Parallel()
+			inSim(t, func(_ *testing.T, world *sim) {
+				world.chance = newChance(uint64(seed), 1)
+				s := site{world, 3}
+				if seed%4 == 0 {
+					s.storage = 6
+				}
+				s.build()
+				s.serveThrough(nemesis.Outages(s)[seed%len(outages)], s.chance.IntN(s.storage), outageFor)
+			})
+		})
+	}
+}
+
+func TestTheStatusNamesAnEdgeNodesClosedPort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays minutes of whole nodes")
+	}
+	for i, outage := range nemesis.Outages(site{}) {
+		if outage.Port != "" {
+			t.Run(outage.Name, func(t *testing.T) {
+				inSim(t, func(_ *testing.T, world *sim) {
+					s := site{world, 3}
+					s.build()
+					s.serveThrough(nemesis.Outages(s)[i], s.storage, truthWithin)
+				})
+			})
+		}
+	}
+}
+
+func (s site) build() {
+	s.machines, s.partitions = make([]simMachine, s.storage+1), s.storage
+	s.requireKeys()
+	withKeys := s.adjust
+	s.adjust = func(c *Config) {
+		withKeys(c)
+		for i := range s.machines {
+			if c.NodeName == s.name(i) {
+				c.Zone = s.Zone(i)
+			}
+		}
+		if c.Zone == "" {
+			c.Role = placement.RoleEdge
+		}
+		c.ReplaceAfter = siteReplaceAfter
+		store := c.network.store
+		c.network.store = func(o *raftstore.Options) {
+			store(o)
+			o.SnapshotBytes, o.TransferRate = 16<<10, 1<<10
+		}
+	}
+	for i := range s.machines {
+		s.start(i)
+	}
+	s.await(time.Minute, func() error {
+		s.rebalance()
+		if h := s.node(0).Status(s.Context()).Health; h.Status != protocol.ClusterHealthy || len(s.node(0).catalog.Current().Nodes) < len(s.machines) {
+			return fmt.Errorf("the cluster does not form: %+v", h)
+		}
+		return nil
+	})
+	s.rebalance()
+	time.Sleep(10 * time.Second) // leaders move one at a time
+}
+
+// rebalance follows the advice of the status after nodes have joined or returned. It is refused while they do.
+func (s site) rebalance() {
+	_, _ = s.node(0).Change(s.Context(), protocol.ClusterChange{Kind: protocol.Rebalance})
+}
+
+func (s *sim) await(limit time.Duration, check func() error) {
+	err := check()
+	for began := time.Now(); err != nil && time.Since(began) < limit; err = check() {
+		time.Sleep(2 * time.Second)
+	}
+	s.wrong(err)
+}
+
+func (s *sim) startService(nodes []int) *witness.Service {
+	o := s.witnessOptions(s.chance.Uint64(), nil)
+	endpoint, err := s.net.Listen(witnessEndpoint)
+	if err != nil {
+		s.Fatal(err)
+	}
+	o.Nodes, o.Endpoint, o.Pause = len(s.machines), endpoint, time.Second
+	return witness.StartService(o, nodes)
+}
+
+func (s site) serveThrough(outage nemesis.Outage, struck int, duration time.Duration) {
+	spared := outage.Spared(s, struck)
+	first := s.chance.IntN(len(spared) - 1) // subscribers are there and at the last node
+	spared[0], spared[first] = spared[first], spared[0]
+	service := s.startService(spared)
+	defer service.Stop()
+	service.WantProgress()
+	s.wrong(service.CheckCalm())
+
+	s.pause(time.Second)
+	s.Note("%s: %s", s.name(struck), outage.Name)
+	mend := outage.Strike(s, struck, (struck+1+s.chance.IntN(s.storage))%len(s.machines))
+	end := time.After(duration)
+	time.Sleep(truthWithin)
+	s.wrong(service.CheckTruth(struck, s.name(struck), outage.Port))
+	service.WantProgress()
+	<-end
+	service.WantProgress()
+
+	s.Note("mended")
+	mend()
+	s.await(5*time.Minute, func() error {
+		s.rebalance()
+		return service.CheckCalm()
+	})
+	service.WantProgress()
+}
+
+func TestAMajorityServesAfterOneOfItsNodesMissedChangesOfMembership(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.partitions = 3
+		s.requireKeys()
+		s.found()
+		s.Stop(2)
+		s.start(3)
+		s.within(time.Minute, "the fourth node ready", func() bool { return s.node(3).ready() == nil })
+		s.JoinOrLeave(1)
+		s.within(time.Minute, "the second node gone", func() bool {
+			s.look(1)
+			return !slices.Contains(s.up(), 1)
+		})
+		time.Sleep(10 * time.Second)
+		s.Crash(0)
+		s.Start(2)
+		s.within(truthWithin, "both nodes ready", func() bool { return s.node(2).ready() == nil && s.node(3).ready() == nil })
+		service := s.startService([]int{2, 3})
+		defer service.Stop()
+		service.WantProgress()
+		s.wrong(service.CheckTruth(0, s.name(0), ""))
+	})
+}

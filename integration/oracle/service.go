@@ -1,0 +1,54 @@
+package oracle
+
+import (
+	"fmt"
+	"sync"
+)
+
+// Service checks that every reader keeps receiving the events of publishers that never retry, and none twice.
+type Service struct {
+	mu       sync.Mutex // guards what follows
+	acked    []string
+	received map[[2]string]bool // by reader and payload
+}
+
+// Acknowledged takes the payload of a successful publish. Each is unique.
+func (s *Service) Acknowledged(payload string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.acked = append(s.acked, payload)
+}
+
+// Count returns the number of acknowledged events.
+func (s *Service) Count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.acked)
+}
+
+// Received takes a delivery, and returns an error if the reader has had the event before.
+func (s *Service) Received(reader, payload string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key := [2]string{reader, payload}
+	if s.received[key] {
+		return fmt.Errorf("%s received %s twice", reader, payload)
+	}
+	if s.received == nil {
+		s.received = map[[2]string]bool{}
+	}
+	s.received[key] = true
+	return nil
+}
+
+// Lacks returns an error unless a reader has received the first count acknowledged events.
+func (s *Service) Lacks(reader string, count int) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, payload := range s.acked[:count] {
+		if !s.received[[2]string{reader, payload}] {
+			return fmt.Errorf("%s makes no progress: it lacks %s, event %d of %d", reader, payload, i+1, count)
+		}
+	}
+	return nil
+}

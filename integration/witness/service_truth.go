@@ -1,0 +1,59 @@
+package witness
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/pushd/pushd/integration/oracle"
+	"github.com/pushd/pushd/protocol"
+)
+
+// CheckTruth checks the status of every node that responds, while a fault strikes one. If publishes fail there, no node may
+// be healthy, the nodes of the service have to name the struck one, and it must not be ready. With a port, all nodes have to
+// name both, whether publishes fail or not.
+func (s *Service) CheckTruth(struck int, name, port string) error {
+	var batch []string
+	for i := range serviceTopics {
+		batch = append(batch, fmt.Sprintf(`{"topic":"truth.%d","data":0}`, i))
+	}
+	failing := !s.w.send(struck, AdminKey, http.MethodPost, "/v1/events", "["+strings.Join(batch, ",")+"]").ok()
+	if failing && s.w.send(struck, AdminKey, http.MethodGet, "/readyz", "").ok() {
+		return fmt.Errorf("%s is ready, although its publishes fail", name)
+	}
+	for node := range s.w.options.Nodes {
+		truth, serves := oracle.Truth{Faulty: true, Failing: failing}, slices.Contains(s.nodes, node)
+		if port != "" || failing && serves {
+			truth.Cause = []string{"node " + name, port}
+		}
+		if responded, err := s.checkStatus(node, truth); err != nil && (responded || serves) {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckCalm checks that no node reports a problem or a warning.
+func (s *Service) CheckCalm() error {
+	for node := range s.w.options.Nodes {
+		if _, err := s.checkStatus(node, oracle.Truth{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Service) checkStatus(node int, truth oracle.Truth) (responded bool, err error) {
+	body, err := s.request(node, http.MethodGet, "/v1/cluster", "")
+	var status protocol.ClusterStatus
+	if err := cmp.Or(err, json.Unmarshal(body, &status)); err != nil {
+		return false, err
+	}
+	if err := truth.Check(status.Health.Status, slices.Concat(status.Health.Problems, status.Health.Warnings)); err != nil {
+		return true, fmt.Errorf("%s: %w", s.url(node), err)
+	}
+	return true, nil
+}
