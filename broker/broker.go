@@ -328,6 +328,9 @@ func (b *batcher) prepare(ctx context.Context) error {
 // replicate proposes an entry after [batcher.prepare], and returns Apply's result.
 func (b *batcher) replicate(ctx context.Context, entry []byte) (any, error) {
 	result, err := b.log.Propose(ctx, entry)
+	if err != nil && protocol.CodeOf(err) == protocol.DiskFull && errors.Is(b.awaitWritable(ctx), ErrNotLeader) {
+		return nil, ErrNotLeader
+	}
 	if result == replica.ErrFrozen {
 		return nil, errFrozen
 	}

@@ -41,8 +41,8 @@ func (b *batcher) awaitWritable(ctx context.Context) error {
 		if !log.IsLeader() {
 			return ErrNotLeader
 		}
-		if free, minimum := log.QuorumSpace(); minimum == 0 || free < minimum+minimum/10 || !Pause(ctx, retryPause) {
-			break
+		if free, minimum := log.QuorumSpace(); free < minimum+minimum/10 || !Pause(ctx, retryPause) {
+			break // disks that are not known yet have no minimum, and are waited for
 		}
 	}
 	return err

@@ -29,16 +29,19 @@ type Service struct {
 	oracle  oracle.Service
 	readers []string
 	serial  atomic.Int64
-	webhook string // its path
+	webhook string   // its path
+	created []string // the paths of its consumers
 	server  http.Server
 }
 
-// StartService starts publishers without ids and readiness probes at all the given nodes, subscribers of each transport at
-// the first and the last, and a webhook. Each service in a cluster needs its own Options.Seed.
+// StartService starts publishers without ids and readiness probes at all the given nodes, and a webhook. The first and
+// the last node also get subscribers of each transport, a worker and other requests.
+// Each service in a cluster needs its own Options.Seed.
 func StartService(o Options, nodes []int) *Service {
 	s := &Service{w: newWitness(o), nodes: nodes, prefix: fmt.Sprint("service.", o.Seed, ".")}
 	s.startWebhook()
 	for _, node := range []int{nodes[0], nodes[len(nodes)-1]} {
+		s.startRequests(node)
 		for name, read := range map[string]func(int, func(string)) error{
 			"short polling": s.shortPoll, "long polling": s.longPoll, "SSE": s.readSSE, "WebSocket": s.readSocket,
 		} {
@@ -88,9 +91,13 @@ func (s *Service) startWebhook() {
 
 // Stop stops the clients, and returns how many events they have published.
 func (s *Service) Stop() int {
-	_, err := s.request(s.nodes[0], http.MethodDelete, s.webhook, "")
-	s.w.report(err)
 	s.w.Stop()
+	s.w = newWitness(s.w.options)
+	defer s.w.Stop()
+	for _, path := range append(s.created, s.webhook) {
+		_, err := s.request(s.nodes[0], http.MethodDelete, path, "")
+		s.w.report(err)
+	}
 	_ = s.server.Close()
 	return s.oracle.Count()
 }

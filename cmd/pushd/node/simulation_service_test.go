@@ -61,6 +61,37 @@ func TestServiceSurvivesLastingFaults(t *testing.T) {
 	}
 }
 
+// TestServiceSurvivesElections lets short outages strike while busy clients have requests in flight.
+func TestServiceSurvivesElections(t *testing.T) {
+	seeds, first := 5, number("PUSHD_SEED", 6)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := first; seed < first+number("PUSHD_SERVICE_SEEDS", seeds); seed++ {
+		outages := nemesis.Outages(site{})
+		t.Run(fmt.Sprint("seed-", seed, " ", outages[seed%len(outages)].Name), func(t *testing.T) {
+			t.Parallel()
+			inSim(t, func(_ *testing.T, world *sim) {
+				world.chance = newChance(uint64(seed), 1)
+				s := site{world, 3}
+				s.build()
+				outage, struck := nemesis.Outages(s)[seed%len(outages)], s.chance.IntN(s.storage)
+				s.net.Degrade(host(struck), 0, 10*time.Millisecond) // otherwise requests take no time
+				service := s.startService(outage.Spared(s, struck), 100*time.Millisecond)
+				defer service.Stop()
+				service.WantProgress()
+				s.pause(time.Second)
+				s.Note("%s: %s", s.name(struck), outage.Name)
+				mend := outage.Strike(s, struck, (struck+1)%s.storage)
+				time.Sleep(6 * time.Second)
+				service.WantProgress()
+				mend()
+				time.Sleep(3 * time.Second)
+			})
+		})
+	}
+}
+
 func TestTheStatusNamesAnEdgeNodesClosedPort(t *testing.T) {
 	if testing.Short() {
 		t.Skip("plays minutes of whole nodes")
@@ -126,13 +157,13 @@ func (s *sim) await(limit time.Duration, check func() error) {
 	s.wrong(err)
 }
 
-func (s *sim) startService(nodes []int) *witness.Service {
+func (s *sim) startService(nodes []int, pause time.Duration) *witness.Service {
 	o := s.witnessOptions(s.chance.Uint64(), nil)
 	endpoint, err := s.net.Listen(witnessEndpoint)
 	if err != nil {
 		s.Fatal(err)
 	}
-	o.Nodes, o.Endpoint, o.Pause = len(s.machines), endpoint, time.Second
+	o.Nodes, o.Endpoint, o.Pause = len(s.machines), endpoint, pause
 	return witness.StartService(o, nodes)
 }
 
@@ -140,7 +171,7 @@ func (s site) serveThrough(outage nemesis.Outage, struck int, duration time.Dura
 	spared := outage.Spared(s, struck)
 	first := s.chance.IntN(len(spared) - 1) // subscribers are there and at the last node
 	spared[0], spared[first] = spared[first], spared[0]
-	service := s.startService(spared)
+	service := s.startService(spared, 2*time.Second)
 	defer service.Stop()
 	service.WantProgress()
 	s.wrong(service.CheckCalm())
@@ -181,7 +212,7 @@ func TestAMajorityServesAfterOneOfItsNodesMissedChangesOfMembership(t *testing.T
 		s.Crash(0)
 		s.Start(2)
 		s.within(truthWithin, "both nodes ready", func() bool { return s.node(2).ready() == nil && s.node(3).ready() == nil })
-		service := s.startService([]int{2, 3})
+		service := s.startService([]int{2, 3}, time.Second)
 		defer service.Stop()
 		service.WantProgress()
 		s.wrong(service.CheckTruth(0, s.name(0), ""))

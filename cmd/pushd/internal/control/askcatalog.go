@@ -87,7 +87,7 @@ func (l catalogLog) ask(ctx context.Context, method uint8, req []byte) ([]byte, 
 	n := l.n
 	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout)
 	defer cancel()
-	for {
+	for began := time.Now(); ; {
 		answer, err := n.catalogLeader.answer(ctx, method, req)
 		leader, known := n.catalogGroup.Leader()
 		asked := leadership{leader, n.catalogGroup.Term()}
@@ -97,7 +97,8 @@ func (l catalogLog) ask(ctx context.Context, method uint8, req []byte) ([]byte, 
 		if errors.Is(err, broker.ErrOutcomeUnknown) {
 			return nil, asked, protocol.OutcomeUnknown.Errorf("the catalog's leader was lost before it responded; check whether the change was made, and retry if not (%v)", err)
 		}
-		if !errors.Is(err, broker.ErrNotLeader) && !errors.Is(err, broker.ErrUnreachable) {
+		yielding := err != nil && protocol.CodeOf(err) == protocol.DiskFull && time.Since(began) < yieldWithin
+		if !yielding && !errors.Is(err, broker.ErrNotLeader) && !errors.Is(err, broker.ErrUnreachable) {
 			return answer, asked, err
 		}
 		select {

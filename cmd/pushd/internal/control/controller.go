@@ -94,7 +94,7 @@ func New(o Options) *Controller {
 		catalogState: catalog.NewStateMachine(), groups: groups{open: map[uint16]*replica{}}, elections: elections{seen: make(chan struct{}, 1)},
 	}
 	n.time = &timekeeper{n: n, usable: make(chan struct{})}
-	n.disks, n.reach = newPeerDisks(n), &reach{n: n}
+	n.disks, n.reach = newPeerDisks(n), &reach{n: n, complaints: make(chan struct{}, 1)}
 	n.catalog = catalog.NewView(n.catalogState, catalogLog{n})
 	return n
 }

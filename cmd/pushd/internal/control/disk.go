@@ -75,15 +75,18 @@ func (partitionMachine) FreesSpace(command []byte) bool { return broker.FreesSpa
 func (catalogMachine) FreesSpace([]byte) bool { return true }
 
 // leaveFullDisk hands a group to a replica whose disk has room, so that events
-// are taken again. It returns false if no disk has any.
-func (n *Controller) leaveFullDisk(ctx context.Context, p uint16, g *raftstore.Group) bool {
+// are taken again. It returns false if this disk has room, or none has.
+func (n *Controller) leaveFullDisk(ctx context.Context, g *raftstore.Group) bool {
+	if n.store.Writable() == nil {
+		return false
+	}
 	for _, r := range g.Replicas() {
 		if r.NodeID == n.dir.NodeID || !r.Voter || !n.mayLead(r.NodeID) || !n.connected(r.NodeID, []string{n.dir.NodeID}) ||
 			!caughtUp(g, r.NodeID) || !n.hasRoom(ctx, r.NodeID) {
 			continue
 		}
-		if n.change(ctx, g, "hand over", r.NodeID, n.transfer(g)) {
-			n.log.Info("leadership transferred to a node with free disk space", "partition", p, "node", n.nodeName(r.NodeID))
+		if n.change(ctx, g, "hand over", r.NodeID, n.transferWithin(g, yieldDrain)) {
+			n.log.Info("leadership transferred to a node with free disk space", "group", g.ID(), "node", n.nodeName(r.NodeID))
 			return true
 		}
 	}

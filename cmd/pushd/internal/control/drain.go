@@ -94,12 +94,17 @@ func (n *Controller) led() (list []*raftstore.Group) {
 // transfer hands over a group's leadership after its webhooks have paused, so
 // that the next leader sends nothing twice.
 func (n *Controller) transfer(g *raftstore.Group) func(ctx context.Context, to string) error {
+	return n.transferWithin(g, ChangeTimeout/2)
+}
+
+// transferWithin is transfer with a limit on the wait for deliveries. Those that take longer are repeated.
+func (n *Controller) transferWithin(g *raftstore.Group, limit time.Duration) func(ctx context.Context, to string) error {
 	return func(ctx context.Context, to string) error {
 		defer n.broker.SuspendCommitInterval()()
 		if g.ID() == datadir.CatalogGroup {
 			return g.TransferLeadership(ctx, to)
 		}
-		rest, cancel := context.WithTimeout(ctx, ChangeTimeout/2)
+		rest, cancel := context.WithTimeout(ctx, limit)
 		reopen := n.host.PauseDeliveries(rest, g.ID()-datadir.GroupOf(0))
 		cancel()
 		err := g.TransferLeadership(ctx, to)

@@ -29,7 +29,7 @@ func (n *Controller) leadPartition(ctx context.Context, p uint16, r *replica) {
 		return
 	}
 	want := catalog.Partitions[p]
-	if n.leaveClosedPort(ctx, r.Group) || n.store.Writable() != nil && n.leaveFullDisk(ctx, p, r.Group) {
+	if n.yield(ctx, r.Group) {
 		return
 	}
 	mayAdd := func(id string) bool { return !r.releases.recent(id) }
@@ -37,6 +37,11 @@ func (n *Controller) leadPartition(ctx context.Context, p uint16, r *replica) {
 	if !n.converge(ctx, wantedReplicas{r.Group, want, len(want), mayAdd, n.transfer(r.Group), confirmed}) {
 		n.preferLeader(ctx, p, r.Group, want)
 	}
+}
+
+// yield hands over a group that this node leads but cannot serve, and reports whether it did.
+func (n *Controller) yield(ctx context.Context, g *raftstore.Group) bool {
+	return g.IsLeader() && (n.leaveClosedPort(ctx, g) || n.leaveFullDisk(ctx, g))
 }
 
 // preferLeader hands the group to the first replica in the catalog, so that

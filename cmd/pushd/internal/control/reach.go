@@ -32,7 +32,8 @@ const (
 
 // reach is what this node knows about calls between live nodes.
 type reach struct {
-	n *Controller
+	n          *Controller
+	complaints chan struct{} // capacity 1: a node cannot call this one
 
 	mu    sync.Mutex         // guards peers
 	peers map[string]contact // by node id
@@ -127,6 +128,9 @@ func (r *reach) probe(ctx context.Context, node cluster.Node, deep bool) {
 	defer r.mu.Unlock()
 	if !responded(err) {
 		c.failures = r.peers[node.ID].failures + 1
+	}
+	if c.theirs[r.n.dir.NodeID] >= handOverAfter {
+		notify(r.complaints)
 	}
 	if r.peers[node.ID] = c; c.failures == reportAfter {
 		r.n.log.Warn("a node is up, but does not respond at its peer address; "+checkThePath, "node", node.Name, "addr", node.PeerAddr, "err", err)

@@ -13,16 +13,14 @@ import (
 // leaveClosedPort hands a group over if one of its voters cannot call this node. It returns false if none would do better.
 func (n *Controller) leaveClosedPort(ctx context.Context, g *raftstore.Group) bool {
 	self := n.dir.NodeID
-	if !g.IsLeader() {
-		return false
-	}
-	others := slices.DeleteFunc(votersOf(g), func(id string) bool { return id == self || !n.responds(id) })
-	if 2*len(others) <= len(votersOf(g)) || !slices.ContainsFunc(others, func(id string) bool { return n.reach.blocked(id, self) }) {
+	voters := votersOf(g)
+	others := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return id == self || !n.responds(id) })
+	if 2*len(others) <= len(voters) || !slices.ContainsFunc(others, func(id string) bool { return n.reach.blocked(id, self) }) {
 		return false
 	}
 	slices.SortStableFunc(others, func(a, b string) int { return n.reach.failures(a, self) - n.reach.failures(b, self) })
 	for _, id := range others {
-		if n.connected(id, others) && n.mayLead(id) && caughtUp(g, id) && n.change(ctx, g, "hand over", id, n.transfer(g)) {
+		if n.connected(id, others) && n.mayLead(id) && caughtUp(g, id) && n.change(ctx, g, "hand over", id, n.transferWithin(g, yieldDrain)) {
 			n.log.Warn("leadership transferred, because other nodes cannot call this one", "group", g.ID(), "node", n.nodeName(id))
 			return true
 		}

@@ -17,7 +17,10 @@ const (
 )
 
 // brokenPath leads from a node to one that does not respond to it, although both are up.
-type brokenPath struct{ from, to *protocol.NodeStatus }
+type brokenPath struct {
+	from, to *protocol.NodeStatus
+	reported bool // the target has sent its report, so the fault may be the caller's
+}
 
 // suspect is a node that explains some broken paths: they all lead to it, or all from it.
 type suspect struct {
@@ -55,6 +58,9 @@ func suspects(nodes []protocol.NodeStatus, reports []report, unreached func(repo
 		for _, inbound := range []bool{true, false} {
 			others := map[*protocol.NodeStatus][]*protocol.NodeStatus{}
 			for _, p := range paths {
+				if !inbound && !p.reported {
+					continue
+				}
 				node, other := p.ends(inbound)
 				if others[node] = append(others[node], other); len(others[node]) > len(best.others) {
 					best = suspect{node, inbound, others[node]}
@@ -63,7 +69,7 @@ func suspects(nodes []protocol.NodeStatus, reports []report, unreached func(repo
 		}
 		paths = slices.DeleteFunc(paths, func(p brokenPath) bool {
 			node, _ := p.ends(best.inbound)
-			return node == best.NodeStatus
+			return node == best.NodeStatus && (best.inbound || p.reported)
 		})
 		list = append(list, best)
 	}
@@ -86,7 +92,8 @@ func brokenPaths(nodes []protocol.NodeStatus, reports []report, unreached func(r
 	for from := range nodes {
 		for to := range nodes {
 			if nodes[to].State == string(cluster.StateAlive) && slices.Contains(targets[nodes[from].ID], nodes[to].ID) {
-				paths = append(paths, brokenPath{&nodes[from], &nodes[to]})
+				_, reported := targets[nodes[to].ID]
+				paths = append(paths, brokenPath{&nodes[from], &nodes[to], reported})
 			}
 		}
 	}
@@ -94,6 +101,9 @@ func brokenPaths(nodes []protocol.NodeStatus, reports []report, unreached func(r
 }
 
 func (c suspect) nameOthers() string {
+	if len(c.others) == 1 {
+		return "node " + c.others[0].Name
+	}
 	var names []string
 	for _, other := range c.others[:min(len(c.others), maxNamed)] {
 		names = append(names, other.Name)

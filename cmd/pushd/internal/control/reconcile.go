@@ -28,7 +28,7 @@ func (n *Controller) reconcile(ctx context.Context) {
 		n.followCatalog()
 		notify(n.splitter.wake)
 		if !n.stopping.Load() { // then it only gives away what it leads
-			n.leaveClosedPort(ctx, n.catalogGroup)
+			n.yield(ctx, n.catalogGroup)
 			n.catalogLeader.pass(ctx)
 			n.leadPartitions(ctx)
 		}
@@ -41,6 +41,7 @@ func (n *Controller) reconcile(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-gossip:
+		case <-n.reach.complaints:
 		case <-n.catalogState.Changes():
 		case <-n.catalogGroup.Changes():
 		case <-tick.C:
