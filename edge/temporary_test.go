@@ -30,7 +30,10 @@ func TestAnUnavailableIssuerIsTemporaryOnEveryTransport(t *testing.T) {
 			t.Errorf("%s: got no Retry-After", a.what)
 		}
 	}
-	s.stream(followA, bearer(text)...).wantRefusal(protocol.Overloaded)
+	s.stream(followA+"&after=earliest", bearer(text)...).wantRefusal(protocol.Overloaded)
+	if got := s.stream(followA, bearer(text)...).block(); !strings.Contains(got, `"code":"overloaded"`) || strings.Contains(got, "\nid:") {
+		t.Errorf("got %q, want only the error, since an unknown client gets no cursor", got)
+	}
 	c := s.dialAs("/v1/events", token(t, ann(mayAll)), wire.SubprotocolJSON)
 	c.send(fmt.Sprintf(`{"id":1,"refresh":{"token":%q}}`, text), `{"id":2,"ping":{}}`)
 	c.wantError(protocol.Overloaded)

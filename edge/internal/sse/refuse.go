@@ -33,9 +33,13 @@ func Refuse(s *session.Service, w http.ResponseWriter, r *http.Request, who *aut
 	return true
 }
 
-// refusal returns the blocks that tell a client where to continue, when, and why.
+// refusal returns the blocks that tell a client where to continue, when, and why. "latest" is no position: a client that took
+// it for one would miss the events until its return, without a gap.
 func refusal(cursor string, retry time.Duration, err error) []byte {
-	return appendError(firstBlock(cursor, retry+rand.N(refusedSpread)), err)
+	if retry += rand.N(refusedSpread); cursor == "latest" {
+		return appendError(wire.AppendSSERetry(nil, retry.Milliseconds()), err)
+	}
+	return appendError(firstBlock(cursor, retry), err)
 }
 
 // startCursor returns the position from which a refused client should continue. If

@@ -34,6 +34,19 @@ func TestAReaderOfNewEventsComesBackWithAPositionThatItMayAskFor(t *testing.T) {
 	}
 }
 
+func TestANodeThatHasNoPositionSendsNoID(t *testing.T) {
+	s := &session.Service{Cursors: joining{}, Identifier: &access.Identifier{Auth: &auth.Auth{}}}
+	for _, after := range []string{"", "&after=latest"} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v1/events?topic=a"+after, nil)
+		r.Header.Set("Accept", "text/event-stream")
+		Refuse(s, w, r, &auth.Principal{}, protocol.NoLeader.Errorf("no"))
+		got := w.Body.String()
+		if strings.Contains(got, "id:") || strings.Count(got, "\n\n") != 1 || !strings.HasPrefix(got, "retry: ") || !strings.Contains(got, "pushd.error") {
+			t.Errorf("got %q, want one block with the delay and the error", got)
+		}
+	}
+}
+
 func TestOnlyTemporaryErrorsAreSentAsAStream(t *testing.T) {
 	s := &session.Service{Cursors: joining{}, Identifier: &access.Identifier{}}
 	for code, want := range map[protocol.Code]bool{
