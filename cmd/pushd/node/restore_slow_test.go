@@ -2,8 +2,11 @@ package node
 
 import (
 	"bytes"
+	"encoding/json"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +15,9 @@ import (
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/wire"
 )
+
+// pastTheYear2000 is added to the clocks, since nodes reject a revocation from the year in which simulations begin.
+const pastTheYear2000 = 26 * 365 * 24 * time.Hour
 
 // slowLink delivers a backup at a pace per byte.
 type slowLink struct {
@@ -36,11 +42,48 @@ func (c *finiteCluster) joinRoom(member string) {
 	time.Sleep(3 * time.Second)
 }
 
-func TestASlowRestoreKeepsPresenceLogsJobsAndPendingEvents(t *testing.T) {
+// useOtherFeatures adds a split, a revocation, a Web Push device, an ended topic and a dead letter. It returns their check.
+func (c *finiteCluster) useOtherFeatures() (check func()) {
+	ctx, admin, keyFile, adjust := c.Context(), c.api.Admin(), filepath.Join(c.dir, "webpush.key"), c.adjust
+	c.must(os.WriteFile(keyFile, []byte(pushKey), 0o600))
+	c.adjust = func(cfg *Config) {
+		adjust(cfg)
+		cfg.WebPushKeyFile, cfg.WebPushSubject, cfg.WebPushAllowHosts = keyFile, "mailto:ops@example.com", []string{"a.test"}
+	}
+	c.restartAhead(pastTheYear2000, false)
+	time.Sleep(5 * time.Second)
+	must := func(_ any, err error) { c.Helper(); c.must(err) }
+	must(admin.Revoke(ctx, protocol.Revocation{Subject: "eve"}))
+	must(admin.PutConsumer(ctx, "webpush", protocol.ConsumerSpec{Topics: []string{"users.*"}}))
+	var device protocol.PushSubscription
+	c.must(json.Unmarshal([]byte(subscriptionOf("a.test/ann")), &device))
+	must(c.api.RegisterDevice(ctx, "users.ann", device))
+	must(c.api.End(ctx, "ended", []byte("1")))
+	must(admin.PutConsumer(ctx, "mail", protocol.ConsumerSpec{Topics: []string{"mail"}}))
+	c.fillTopic("mail", 1)
+	pulled, err := c.api.Pull(ctx, "mail", client.PullOptions{Wait: 10 * time.Second})
+	c.must(err)
+	must(c.api.Nack(ctx, "mail", []string{pulled.Events[0].Receipt}, client.NackOptions{Dead: true}))
+	splitTo(c.sim, 2)
+	return func() {
+		if list, err := c.api.Devices(ctx, "users.ann"); err != nil || len(list.Devices) != 1 {
+			c.Errorf("got %+v and %v, want the device", list, err)
+		}
+		if page, err := admin.ConsumerDeadLetters(ctx, "mail", "", 10); err != nil || len(page.Events) != 1 {
+			c.Errorf("got %+v and %v, want the dead letter", page, err)
+		}
+		if err := c.publishAt(0, "ended", "2"); protocol.CodeOf(err) != protocol.TopicEnded {
+			c.Errorf("got %v, want topic_ended", err)
+		}
+	}
+}
+
+func TestASlowRestoreKeepsEveryFeature(t *testing.T) {
 	for _, name := range []string{"new", "provisioned", "resumed"} {
 		t.Run(name, func(t *testing.T) {
 			onSmallVolumes(t, 1, func(c *finiteCluster) {
 				ctx, admin := c.Context(), c.api.Admin()
+				wantOtherFeatures := c.useOtherFeatures()
 				c.putPolicy(protocol.Policy{Pattern: "room.*", Presence: "log"})
 				c.joinRoom("ann")
 				c.must(c.offer("app.jobs", 1, 4000, 100))
@@ -51,14 +94,14 @@ func TestASlowRestoreKeepsPresenceLogsJobsAndPendingEvents(t *testing.T) {
 				c.must(err)
 				c.joinRoom("bob")
 				var saved bytes.Buffer
-				_, err = admin.Backup(ctx, &saved, client.BackupOptions{Consumers: true, Webhooks: true, WebhookSecrets: true})
+				_, err = admin.Backup(ctx, &saved, client.BackupOptions{Revocations: true, Consumers: true, Webhooks: true, WebhookSecrets: true})
 				c.must(err)
 				sorted, err := wire.SortSnapshot(io.NewSectionReader(bytes.NewReader(saved.Bytes()), 0, int64(saved.Len())))
 				c.must(err)
 				backup, err := io.ReadAll(sorted)
 				c.must(err)
 
-				c.restartAhead(0, false)
+				c.restartAhead(pastTheYear2000, false)
 				time.Sleep(5 * time.Second)
 				switch name {
 				case "provisioned":
@@ -69,9 +112,10 @@ func TestASlowRestoreKeepsPresenceLogsJobsAndPendingEvents(t *testing.T) {
 					}
 				}
 				report, err := admin.Restore(ctx, slowLink{bytes.NewReader(backup), 30 * time.Second / time.Duration(len(backup))}, client.RestoreOptions{})
-				if err != nil || report.Retimed != 0 || report.Webhooks != 1 || report.Scheduled != 1 {
+				if err != nil || report.Retimed != 0 || report.Webhooks != 1 || report.Revocations != 1 || report.Scheduled != 1 {
 					t.Fatalf("got %+v and %v, want everything with its time", report, err)
 				}
+				wantOtherFeatures()
 				if got := c.lagOf(consumer); got != 10 {
 					t.Errorf("got %d jobs, want the 10 unfinished ones", got)
 				}

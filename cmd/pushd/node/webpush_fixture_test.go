@@ -20,6 +20,8 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
+const pushKey = "yfWPiYE-n46HLnH0KqZOF1fJJU3MYrct3AELtAQ-oRw" // a private VAPID key
+
 const (
 	pushKeys     = `{"p256dh":"BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4","auth":"BTBZMqHH6r4Tts7J_aSIgg"}`
 	pushSecret   = "s3cr3tPath"
@@ -61,7 +63,7 @@ func inPushWorld(t *testing.T, nodes int, test func(w *pushWorld)) {
 		w := &pushWorld{sim: s, api: s.clockClient(), replies: map[string][]pushReply{}, requests: map[string][]pushRequest{}, inFlight: map[string]int{}, peak: map[string]int{}}
 		w.api.client.Timeout = 30 * time.Second
 		keyFile, withKeys := filepath.Join(s.dir, "webpush.key"), s.adjust
-		if err := os.WriteFile(keyFile, []byte("yfWPiYE-n46HLnH0KqZOF1fJJU3MYrct3AELtAQ-oRw"), 0o600); err != nil {
+		if err := os.WriteFile(keyFile, []byte(pushKey), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		s.adjust = func(c *Config) {
