@@ -132,6 +132,9 @@ func (p *groupTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, q
 	if err := p.mux.wal.Healthy(); err != nil {
 		return err
 	}
+	if err := p.withholdRemoval(string(id), q); err != nil {
+		return err
+	}
 	node, to := p.to(string(id))
 	way, timeout := purposeData, appendTimeout
 	if isHeartbeat(q) {

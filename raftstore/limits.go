@@ -57,6 +57,7 @@ const (
 	standAfter    = 20 * time.Millisecond  // between refusing a vote and standing for election
 	handoverLook  = 250 * time.Millisecond // within which voters have to answer a replica that is to take over
 	establishWait = 100 * time.Millisecond // for which Confirm waits until a new leader has applied its log
+	commitLook    = 2 * time.Millisecond   // between looks whether a configuration is committed
 	probeFor      = time.Second            // for which a leader whose connection broke is dialled again and again
 	probeEvery    = 20 * time.Millisecond
 	dialTimeout   = 2 * time.Second

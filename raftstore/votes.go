@@ -38,3 +38,23 @@ func (g *Group) voterFor(candidate []byte, lastIndex, lastTerm uint64) []byte {
 	}
 	return candidate
 }
+
+// withholdRemoval delays an append that tells a replica that it has no vote, until that configuration is committed. If only
+// that replica had the entry when the leader failed, it would refuse the others' shorter logs, which still need its vote.
+// Raft lets it stand for election then (section 4.2.2), but hashicorp/raft does not.
+func (p *groupTransport) withholdRemoval(id string, q *raft.AppendEntriesRequest) error {
+	g := p.replica
+	votes := func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter }
+	for _, e := range q.Entries {
+		// An entry of an earlier term may have a successor that makes the replica part of the quorum.
+		if e.Type != raft.LogConfiguration || e.Term != q.Term || slices.ContainsFunc(raft.DecodeConfiguration(e.Data).Servers, votes) {
+			continue
+		}
+		for g.raft.CommitIndex() < e.Index {
+			if !p.pause(commitLook) || !g.IsLeader() || g.Term() != q.Term {
+				return ErrNotLeader
+			}
+		}
+	}
+	return nil
+}

@@ -162,3 +162,23 @@ func TestAFormerReplicaCannotDeposeTheLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestAnInterruptedRemovalLeavesAMajorityThatCanElect(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 4, nil)
+		c.openAll(1)
+		c.propose(1, "before")
+		leader := c.leader(1)
+		time.Sleep(time.Second)
+		others := slices.DeleteFunc(c.ids(), func(id string) bool { return id == leader.id })
+		c.stop(others[0])
+		c.stop(others[1])
+		if leader.groups[1].Remove(c.bounded(), others[2]) == nil {
+			t.Fatal("the removal succeeded without a quorum")
+		}
+		c.stop(leader.id)
+		c.revive(others[0])
+		c.revive(others[1])
+		c.propose(1, "after")
+	})
+}
