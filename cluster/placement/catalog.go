@@ -52,11 +52,12 @@ func Catalog(nodes []Candidate, replicas, gone map[string]bool) (members []strin
 	return members, voters
 }
 
-// acrossZones chooses up to count nodes, the first ones if it can, so that no zone has half of that count.
+// acrossZones chooses up to count nodes, the first ones if it can, so that no zone has half of that count. A node
+// without a zone may be in any.
 func acrossZones(nodes []Candidate, count int) (chosen, rest []Candidate) {
 	inZone := map[string]int{}
 	for _, n := range nodes {
-		if len(chosen) < count && inZone[n.Zone] < count/2 {
+		if len(chosen) < count && n.Zone != "" && inZone[n.Zone] < count/2 {
 			chosen = append(chosen, n)
 			inZone[n.Zone]++
 		} else {
