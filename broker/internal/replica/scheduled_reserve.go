@@ -25,12 +25,18 @@ func (p *Replica) GrantReserve(entry []byte) []byte {
 }
 
 func (p *Replica) raiseLimits(proposals []command.Proposal) (raised bool) {
+	items := make([]*scheduled.Item, len(proposals))
+	for i, q := range proposals {
+		if q.Step != nil && q.Step.Limit > 0 {
+			items[i] = scheduled.NewItem(q.Step.Key, q.Event, 0, 0)
+		}
+	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	reserve := p.pending.Reserve()
-	for _, q := range proposals {
-		if q.Step != nil && q.Step.Limit > 0 && reserve.Admits(scheduled.NewItem(q.Step.Key, q.Event, 0, 0)) {
-			q.Step.Limit += scheduled.ReserveBytes
+	for i, item := range items {
+		if item != nil && reserve.Admits(item) {
+			proposals[i].Step.Limit += scheduled.ReserveBytes
 			raised = true
 		}
 	}
