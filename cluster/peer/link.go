@@ -70,6 +70,8 @@ type Link struct {
 	wg      sync.WaitGroup
 	tls     atomic.Pointer[tls.Config] // nil: in the clear
 
+	filtered sync.Map // the ids of the nodes that the last [Link.Knock] reached only through another
+
 	mu        sync.Mutex // guards what follows
 	listeners map[Kind]*kindListener
 	handlers  map[uint8]Handler
@@ -171,7 +173,8 @@ func (l *Link) dialIn(ctx context.Context, nodeID string, kind Kind, version uin
 	if !ok {
 		return nil, false, fmt.Errorf("%w: %w: the address of node %s is not known", ErrUnreachable, ErrGone, nodeID)
 	}
-	conn, indirect, err = l.reach(ctx, nodeID, addr)
+	_, filtered := l.filtered.Load(nodeID)
+	conn, indirect, err = l.reach(ctx, nodeID, addr, filtered)
 	if err != nil && addr == "" { // the address comes with gossip
 		return nil, false, fmt.Errorf("%w: node %s has not been seen since this node started", ErrUnreachable, nodeID)
 	} else if err != nil {

@@ -24,8 +24,8 @@ type way struct {
 }
 
 // reach connects to a node directly, or through another node if that takes too
-// long. A refused connection is final, because then the process is dead.
-func (l *Link) reach(ctx context.Context, nodeID, addr string) (conn net.Conn, relayed bool, err error) {
+// long. A refused connection means that the process is dead, so it is final unless filtered is true.
+func (l *Link) reach(ctx context.Context, nodeID, addr string, filtered bool) (conn net.Conn, relayed bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -64,7 +64,7 @@ func (l *Link) reach(ctx context.Context, nodeID, addr string) (conn net.Conn, r
 			if w.relay != "" {
 				continue
 			}
-			if err = w.err; errors.Is(err, syscall.ECONNREFUSED) {
+			if err = w.err; errors.Is(err, syscall.ECONNREFUSED) && !filtered {
 				return nil, false, err
 			}
 			relay()
@@ -80,13 +80,19 @@ func (l *Link) reach(ctx context.Context, nodeID, addr string) (conn net.Conn, r
 	return nil, false, err
 }
 
-// Knock returns an error unless a node's port accepts a new connection, directly or through another node.
+// Knock returns an error unless a node's port accepts a new connection, directly or through another node. In the
+// second case the link relays even after a refusal, which then comes from a firewall.
 func (l *Link) Knock(ctx context.Context, nodeID string) error {
 	addr, ok := l.options.Resolve(nodeID)
 	if !ok {
 		return fmt.Errorf("%w: the address of node %s is not known", ErrUnreachable, nodeID)
 	}
-	conn, _, err := l.reach(ctx, nodeID, addr)
+	conn, relayed, err := l.reach(ctx, nodeID, addr, true)
+	if relayed {
+		l.filtered.Store(nodeID, true)
+	} else {
+		l.filtered.Delete(nodeID)
+	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}

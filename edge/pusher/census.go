@@ -84,6 +84,11 @@ func (s *Service) answer(q question) *census {
 
 // survey sums the responses of all nodes, and names the living nodes that gave none.
 func (s *Service) survey(ctx context.Context, q question) (total *census, missing []string) {
+	if q.partial {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, partialTimeout)
+		defer cancel()
+	}
 	total = &census{Channels: map[string]usage{}, Stats: map[string]Stats{}}
 	total.add(s.answer(q))
 	request, _ := json.Marshal(q) // it has only strings and booleans

@@ -26,6 +26,7 @@ const (
 
 	maxRollCalls       = 16 // joins per node that ask other nodes for their members at the same time
 	maxRollCallMembers = 100
+	partialTimeout     = 2 * time.Second // of a census that can do without a silent node
 	rollCallTimeout    = 250 * time.Millisecond
 	rollCallPause      = 5 * time.Millisecond
 

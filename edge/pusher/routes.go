@@ -118,7 +118,7 @@ func (s *Service) up(w http.ResponseWriter, _ *http.Request) error {
 
 // listApps serves GET /v1/pusher/apps: this node's apps with the figures of all nodes.
 func (s *Service) listApps(w http.ResponseWriter, r *http.Request) error {
-	total, missing := s.survey(r.Context(), question{Stats: true})
+	total, missing := s.survey(r.Context(), question{Stats: true, partial: true})
 	apps, list := s.apps.Load().byID, []object{}
 	for _, id := range slices.Sorted(maps.Keys(apps)) {
 		a := apps[id].settings.Load()

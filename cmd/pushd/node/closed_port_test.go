@@ -1,6 +1,9 @@
 package node
 
 import (
+	"context"
+	"net"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -28,6 +31,75 @@ func TestANewClusterNamesItsClosedPeerPorts(t *testing.T) {
 				}
 				s.Heal()
 				s.within(time.Minute, "the cluster whole", s.whole)
+			})
+		})
+	}
+}
+
+func TestAnEdgeNodeThatCannotCallMakesNoStorageNodeUnready(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.machines, s.edges = make([]simMachine, simFounders+2), true
+		s.found()
+		s.start(simFounders)
+		s.start(simFounders + 1)
+		s.within(time.Minute, "the edge nodes", s.whole)
+		for i := range s.machines {
+			site{sim: s}.ClosePeerPort(simFounders, i)
+		}
+		time.Sleep(truthWithin)
+		for i := range simFounders {
+			s.net.Degrade(host(i), 0, 20*time.Millisecond) // so that the election takes time
+			if s.node(i).probe().CatalogGroup().IsLeader() {
+				s.Crash(i)
+			}
+		}
+		for range 300 {
+			time.Sleep(10 * time.Millisecond)
+			for _, i := range s.up() {
+				if err := s.node(i).serving(); (err != nil) != (i == simFounders) {
+					t.Fatalf("%s: got %v, want only the blocked node not ready", s.name(i), err)
+				}
+			}
+		}
+	})
+}
+
+func TestANodeThatOneFirewallRejectsIsRelayed(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.edges = true
+		s.found()
+		leader := host(s.leader()) + ":7341"
+		s.adjust = func(c *Config) {
+			dial := c.network.dial
+			c.network.dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				if addr == leader {
+					return nil, syscall.ECONNREFUSED
+				}
+				return dial(ctx, addr)
+			}
+		}
+		s.start(simFounders)
+		time.Sleep(15 * time.Second)
+		s.wrong(s.publishAt(simFounders, "a", "1"))
+	})
+}
+
+func TestAPusherQueryOutlastsASilentNode(t *testing.T) {
+	for name, strike := range map[string]func(*sim){
+		"crashed": func(s *sim) { s.Crash(2) },
+		"frozen":  func(s *sim) { s.Freeze(2) },
+		"closed port": func(s *sim) {
+			site{sim: s}.ClosePeerPort(0, 2)
+			site{sim: s}.ClosePeerPort(1, 2)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSim(t, func(t *testing.T, s *sim) {
+				s.found()
+				strike(s)
+				if responses, missing := s.node(0).pusher.ask(t.Context(), []byte(`{"stats":true}`)); len(responses) != 1 || len(missing) != 0 {
+					t.Errorf("got %d responses and none from %v, want that of the other node", len(responses), missing)
+				}
 			})
 		})
 	}

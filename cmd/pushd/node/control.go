@@ -47,7 +47,8 @@ func (h controlHost) HasRedelivered() bool { return webhook.HasRedelivered(h.n.w
 func (h controlHost) Describe() control.Description {
 	push := h.n.push.Status()
 	backlogs := webhook.Registry{Dispatcher: h.n.webhooks}.BacklogWarnings()
-	warnings := slices.Concat(h.n.cfg.Warnings(), backlogs, webhook.ConsumersOf(h.n.webhooks).Warnings(), broker.SchedulerOf(h.n.broker).Warnings(), push.Warnings)
+	warnings := slices.Concat(h.n.cfg.Warnings(), h.n.capacity.warnings(), backlogs,
+		webhook.ConsumersOf(h.n.webhooks).Warnings(), broker.SchedulerOf(h.n.broker).Warnings(), push.Warnings)
 	return control.Description{Keys: h.n.fingerprints(), Warnings: warnings, WebPushKey: push.Key, Sources: h.n.sources.Fingerprint(h.n.catalog.Current().CursorKey)}
 }
 

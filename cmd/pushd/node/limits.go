@@ -22,6 +22,7 @@ const (
 	changeTimeout   = control.ChangeTimeout
 	catalogWait     = 2 * time.Second // for which a node that returns lets clients wait until it knows the catalog
 	statusTimeout   = peercall.StatusTimeout
+	censusTimeout   = 10 * time.Second  // for a Pusher query, which needs every node; a silent one is given up sooner
 	surveyTimeout   = 2 * statusTimeout // for a response that a request needs; it outlasts a pause of a second
 	askTimeout      = peercall.AskTimeout
 	defaultDrain    = 25 * time.Second       // less than the 30 s after which orchestrators kill

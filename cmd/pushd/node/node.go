@@ -59,6 +59,7 @@ type Node struct {
 	push        *webpush.Service    // nil: Web Push is off
 	telemetry   telemetry.Telemetry // of a simulation, the zero value
 	recent      *recentLog
+	capacity    capacityWatch
 
 	clients, peerListener net.Listener
 	socket                net.Listener         // of clients on this host; nil: there is none
@@ -157,6 +158,7 @@ func (n *Node) open(ctx, run context.Context) (err error) {
 	n.answerPeers() // which asks all parts: until here others are told that nothing was done
 	n.wg.Go(func() { n.control.Run(run) })
 	n.wg.Go(func() { n.watchFatal(run) })
+	n.wg.Go(func() { n.capacity.run(run, func() map[string]uint64 { return n.edge.Stats().LimitsReached }) })
 	if n.cfg.ClusterKeyFile != "" {
 		n.wg.Go(func() { n.watchKeys(run) })
 	}

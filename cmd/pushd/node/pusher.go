@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cmd/pushd/presencelog"
@@ -43,13 +44,18 @@ func (p *pusherApps) webhookFormats() map[string]webhook.Format {
 	return map[string]webhook.Format{"pusher": {Check: p.Webhooks().Check, Encode: p.Webhooks().Encode, Types: p.Webhooks().Types()}}
 }
 
-// ask skips the nodes of older releases, which have no Pusher connections.
+// ask waits for a silent node until that responds, or turns out to be dead or cut off. It skips the nodes of older
+// releases, which have no Pusher connections.
 func (p *pusherApps) ask(ctx context.Context, request []byte) (responses [][]byte, missing []string) {
-	others := slices.DeleteFunc(p.node.gossip.Nodes(), func(n cluster.Node) bool {
-		return n.ID == p.node.dir.NodeID || !internode.PusherApps.In(n.Protocols.Max)
-	})
+	ctx, cancel := context.WithTimeout(ctx, censusTimeout)
+	defer cancel()
 	byName := map[string]json.RawMessage{}
-	missing, _ = askEach(ctx, p.node, others, methodPusher, json.RawMessage(request), byName) // the request is valid JSON
+	for again := true; again; again = len(missing) > 0 && broker.Pause(ctx, askTimeout) {
+		others := slices.DeleteFunc(p.node.gossip.Nodes(), func(n cluster.Node) bool {
+			return n.ID == p.node.dir.NodeID || !internode.PusherApps.In(n.Protocols.Max) || byName[n.Name] != nil || p.node.control.HasClosedPort(n.ID)
+		})
+		missing, _ = askEach(ctx, p.node, others, methodPusher, json.RawMessage(request), byName) // the request is valid JSON
+	}
 	for _, response := range byName {
 		responses = append(responses, response)
 	}

@@ -22,8 +22,8 @@ func adviseZones(s *protocol.ClusterStatus) {
 		return
 	}
 	remedy := "with three zones up and no replica moving, run: pushctl partitions rebalance"
-	if len(zones) < 3 || s.Replicas < 3 {
-		remedy = "to survive that, a cluster needs storage nodes in three zones, and three replicas"
+	if len(zones) < 3 || s.Replicas < 3 || s.Replicas == 4 && len(zones) < 4 {
+		remedy = "to survive that, a cluster needs storage nodes in three zones, and three or five replicas"
 	}
 	slices.Sort(zones)
 	for _, zone := range zones {

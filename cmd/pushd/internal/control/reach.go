@@ -42,6 +42,7 @@ type reach struct {
 // contact is the result of the probes of one process.
 type contact struct {
 	started  time.Time      // of the process
+	stores   bool           // it is a storage node
 	failures int            // in a row
 	theirs   map[string]int // its own failures, by node id; nil unless the last probe got a response with them
 }
@@ -69,7 +70,7 @@ func (r *reach) probeRound(ctx context.Context, round int) {
 	}
 	known, silent := r.keep(slices.Concat(storage, edges)), r.n.silentLearners()
 	troubled := slices.ContainsFunc(storage, func(node cluster.Node) bool {
-		return known[node.ID].failures > 0 || known[node.ID].theirs[r.n.dir.NodeID] > 0
+		return known[node.ID].failures > 0 || len(known[node.ID].theirs) > 0
 	})
 	var wg sync.WaitGroup
 	for _, nodes := range [][]cluster.Node{storage, edges} {
@@ -122,7 +123,7 @@ func (r *reach) probe(ctx context.Context, node cluster.Node, deep bool) {
 	if err == nil {
 		response, err = r.n.link.Call(ctx, node.ID, methodReach, padding)
 	}
-	c := contact{started: node.Started}
+	c := contact{started: node.Started, stores: node.Role != placement.RoleEdge}
 	_ = json.Unmarshal(response, &c.theirs) // older releases refuse the method
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -173,21 +174,40 @@ func (r *reach) failures(from, to string) int {
 // blocked reports whether one node cannot call another.
 func (r *reach) blocked(from, to string) bool { return r.failures(from, to) >= handOverAfter }
 
-// isClosed reports whether this node's port is closed: a node that reaches a third has long been unable to call it.
-func (r *reach) isClosed() bool {
+// HasClosedPort reports whether a node is cut off although it is up, because storage nodes cannot call it.
+func (n *Controller) HasClosedPort(id string) bool { return n.reach.isClosed(id) }
+
+// isClosed reports whether another storage node has long been unable to call a node. That caller may be at fault itself,
+// unless it reaches a third one or there is none.
+func (r *reach) isClosed(id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for caller, c := range r.peers {
-		if c.theirs[r.n.dir.NodeID] < reportAfter {
+		if !c.stores || c.theirs[id] < reportAfter {
 			continue
 		}
-		for third := range r.peers {
-			if len(r.peers) == 1 || third != caller && c.theirs[third] == 0 {
-				return true
+		var thirds []string
+		if id != r.n.dir.NodeID && r.n.cfg.Role != placement.RoleEdge {
+			thirds = append(thirds, r.n.dir.NodeID)
+		}
+		for third, other := range r.peers {
+			if other.stores && third != caller && third != id {
+				thirds = append(thirds, third)
 			}
+		}
+		if len(thirds) == 0 || slices.ContainsFunc(thirds, func(third string) bool { return c.theirs[third] == 0 }) {
+			return true
 		}
 	}
 	return false
+}
+
+// confirms reports whether a node's last probe succeeded, so that one late response says little.
+func (r *reach) confirms(id string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c, probed := r.peers[id]
+	return probed && c.failures == 0
 }
 
 // responds reports whether a node is up, and this one can call it.

@@ -31,8 +31,11 @@ type suspect struct {
 
 // notePaths adds closed peer ports and blocked UDP to a status.
 func notePaths(s *protocol.ClusterStatus, reports []report) {
+	anyDown := slices.ContainsFunc(s.Nodes, func(n protocol.NodeStatus) bool {
+		return n.Role != placement.RoleEdge && !cluster.State(n.State).Alive()
+	})
 	for _, c := range suspects(s.Nodes, reports, func(r report) []string { return r.Unreached }) {
-		if c.Role != placement.RoleEdge || !c.inbound {
+		if !anyDown && (c.Role != placement.RoleEdge || !c.inbound) {
 			s.Problems = slices.DeleteFunc(s.Problems, func(text string) bool { return strings.HasSuffix(text, startOthers) })
 		}
 		if c.inbound {

@@ -49,7 +49,7 @@ func (n *Controller) awaitsReplicas() bool {
 
 // cutOff returns an error if the node reaches no partition, or no leader reaches it. An election is given time.
 func (n *Controller) cutOff() error {
-	if _, led := n.catalogGroup.Leader(); !led && n.reach.isClosed() {
+	if _, led := n.catalogGroup.Leader(); !led && n.HasClosedPort(n.dir.NodeID) {
 		return errClosedPort
 	}
 	remote, electing := false, false

@@ -28,8 +28,8 @@ func (n *Controller) reconcile(ctx context.Context) {
 		n.followCatalog()
 		notify(n.splitter.wake)
 		if !n.stopping.Load() { // then it only gives away what it leads
-			n.yield(ctx, n.catalogGroup)
 			n.catalogLeader.pass(ctx)
+			n.yield(ctx, n.catalogGroup) // afterwards, or it could return the leadership to a node that the pass has to remove
 			n.leadPartitions(ctx)
 		}
 		_ = n.Serving() // so that its result does not depend on how often a balancer asks

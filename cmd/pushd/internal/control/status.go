@@ -213,7 +213,7 @@ func (n *Controller) reports(ctx context.Context) []report {
 	}
 	wg.Wait()
 	for i, peer := range nodes {
-		if !responded(errs[i]) {
+		if !responded(errs[i]) && !n.reach.confirms(peer.ID) {
 			own.Unreached = append(own.Unreached, peer.ID)
 		}
 	}

@@ -1,0 +1,41 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+)
+
+const capacityPeriod = 10 * time.Second
+
+// capacitySettings has the setting of each limit that all clients of a node share.
+var capacitySettings = map[string]string{"connections": "max-connections", "readers": "max-readers", "client_memory": "max-client-memory"}
+
+// capacityWatch warns of a limit at which the node has refused clients in each of the last two periods.
+type capacityWatch struct{ latest atomic.Value }
+
+// run samples how often each limit was reached, until ctx ends.
+func (w *capacityWatch) run(ctx context.Context, reached func() map[string]uint64) {
+	var oldest, previous map[string]uint64
+	for broker.Pause(ctx, capacityPeriod) {
+		var warnings []string
+		now := reached()
+		for limit, setting := range capacitySettings {
+			if now[limit] > previous[limit] && previous[limit] > oldest[limit] {
+				warnings = append(warnings, fmt.Sprintf("it refuses clients because it has reached --%s; raise that limit, or add nodes", setting))
+			}
+		}
+		slices.Sort(warnings)
+		w.latest.Store(warnings)
+		oldest, previous = previous, now
+	}
+}
+
+func (w *capacityWatch) warnings() []string {
+	list, _ := w.latest.Load().([]string)
+	return list
+}
