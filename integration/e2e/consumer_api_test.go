@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -51,7 +50,7 @@ func (s *workerSite) create(t *testing.T, name, fields string) {
 func (s *workerSite) send(t *testing.T, topic string, payloads ...string) {
 	t.Helper()
 	for _, p := range payloads {
-		s.want(t, 201, s.admin, "POST /v1/topics/"+topic+"/events "+p, "Content-Type", "text/plain", "Pushd-Event-Id", rand.Text())
+		s.want(t, 201, s.admin, "POST /v1/topics/"+topic+"/events "+p, "Content-Type", "text/plain")
 	}
 }
 

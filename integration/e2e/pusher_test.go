@@ -65,10 +65,6 @@ func startPusherNodes(t *testing.T, apps []pusher.App) (nodes []*harness.Process
 	for i := range apps {
 		apps[i].Key, apps[i].Secret = apps[i].ID+"-key", apps[i].ID+"-secret"
 	}
-	replicas := 3
-	if testing.Short() { // a trigger has no id, so it fails in an election, which any pause of the machine would cause
-		replicas = 1
-	}
 	var join []string
 	for i, role := range []string{"full", "full", "full", "edge"} {
 		p := &harness.Process{T: t, Name: fmt.Sprint("n", i+1), Client: harness.FreeAddr(t), Stderr: &harness.TailBuffer{}, Refusals: &harness.TailBuffer{}}
@@ -76,7 +72,7 @@ func startPusherNodes(t *testing.T, apps []pusher.App) (nodes []*harness.Process
 		n, err := node.Start(context.Background(), node.Config{
 			NodeName: p.Name, Role: role, DataDir: t.TempDir(), ClientAddr: p.Client, PeerAddr: harness.FreeAddr(t), GossipAddr: harness.FreeAddr(t), Join: join,
 			PusherApps: apps, WebhookAllowHTTP: true, WebhookAllowPrivate: true, Limits: node.Limits{EventBytes: 100_000}, Partitions: 1,
-			Replicas: replicas, Log: slog.New(slog.NewTextHandler(p.Stderr, nil)),
+			Log: slog.New(slog.NewTextHandler(p.Stderr, nil)),
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -86,7 +82,7 @@ func startPusherNodes(t *testing.T, apps []pusher.App) (nodes []*harness.Process
 		nodes, join = append(nodes, p), append(join, n.GossipAddr())
 	}
 	for _, p := range nodes {
-		p.WaitReplicas(replicas)
+		p.WaitReplicas(3)
 	}
 	return nodes
 }

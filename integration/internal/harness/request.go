@@ -127,7 +127,7 @@ func (p *Process) Post(ctx context.Context, topic, data string, header ...string
 	return p.Do(ctx, http.MethodPost, "/v1/topics/"+topic+"/events", data, append([]string{"Content-Type", "text/plain"}, header...)...)
 }
 
-// Publish posts one event and returns the status and the answer. Without an id, an event is refused whose leader was lost.
+// Publish posts one event and returns the status and the answer.
 func (p *Process) Publish(topic, data string, header ...string) (status int, answer wire.PublishResult) {
 	p.T.Helper()
 	status, text, err := p.Post(context.Background(), topic, data, header...)
