@@ -43,7 +43,7 @@ func TestChaosEveryAcknowledgedEventReachesEveryReaderOnce(t *testing.T) {
 	if !netns.Inside(t) {
 		return
 	}
-	c := newChaos(t)
+	c := startAgedChaos(t)
 	hooks := harness.NewReceiverAt(t, c.net.Here().String(), nil)
 	hook := c.nodes[0].Register(hooks, `"topics":["chaos.0","chaos.1"],"ordering":"ordered"`)
 	load := c.startPublishers() // after it: a webhook is sent what comes from then on
@@ -84,25 +84,26 @@ func TestChaosEveryAcknowledgedEventReachesEveryReaderOnce(t *testing.T) {
 
 const chaosDiskMiB = 1024
 
-// chaos is a lab with an aged cluster in which things go wrong.
+// chaos is a lab in which things go wrong.
 type chaos struct {
 	*lab
-	history  *aged.History
+	history  *aged.History // nil unless the cluster is aged
 	chance   *rand.Rand
 	story    *oracle.Timeline
 	happened int
 	splits   int
 	mends    map[int]func()        // what goes wrong at a node now: how to mend it
 	starved  map[int]chan struct{} // closed when the node gets its CPU again
-	losing   map[int]bool          // nodes with a bad network
-	down     [3]atomic.Bool        // nodes that a fault has stopped
+	filtered map[int]bool          // nodes with firewall rules
+	down     []atomic.Bool         // nodes that a fault has stopped
 
 	seed      uint64
 	witness   *witness.Witness
 	witnessed witness.Counts
 }
 
-func newChaos(t *testing.T) *chaos {
+// newChaos returns nodes that are not started yet, each with a disk that can be filled.
+func newChaos(t *testing.T, nodes int) *chaos {
 	t.Helper()
 	seed := uint64(1) // make chaos passes a new one
 	if s := os.Getenv("PUSHD_SEED"); s != "" {
@@ -115,33 +116,45 @@ func newChaos(t *testing.T) *chaos {
 	if err := witness.WriteKeys(keys); err != nil {
 		t.Fatal(err)
 	}
-	l := newLab(t, 3, append(harness.OpenFlags, "--min-free-mib", "24", "--auth-keys-file", keys)...)
+	l := newLab(t, nodes, append(harness.OpenFlags, "--min-free-mib", "24", "--auth-keys-file", keys)...)
 	for _, p := range l.nodes {
 		p.Dir, p.Token, p.Args = smallDisk(t, chaosDiskMiB), witness.AdminKey, harness.Without(p.Args, []string{"--insecure-no-auth"})
-	}
-	history := aged.UnpackRelease(t, aged.Releases[len(aged.Releases)-1], l.nodes) // its policies keep all of chaos.*
-	for _, p := range l.nodes {
 		t.Cleanup(p.End)
 	}
-	harness.ServeAll(l.nodes)
-	l.waitWhole()
-	harness.WaitHolds(t, l.nodes) // the witness relies on them, and an upgrade takes seconds after a stop of all nodes
-	c := &chaos{lab: l, history: history, seed: seed, chance: rand.New(rand.NewPCG(seed, 1)), story: oracle.NewTimeline(), mends: map[int]func(){}, starved: map[int]chan struct{}{}, losing: map[int]bool{}}
+	c := &chaos{
+		lab: l, seed: seed, chance: rand.New(rand.NewPCG(seed, 1)), story: oracle.NewTimeline(),
+		mends: map[int]func(){}, starved: map[int]chan struct{}{}, filtered: map[int]bool{}, down: make([]atomic.Bool, nodes),
+	}
 	t.Cleanup(func() { c.tell(seed) })
 	return c
 }
 
+// startAgedChaos runs three nodes on the data of the latest release.
+func startAgedChaos(t *testing.T) *chaos {
+	t.Helper()
+	c := newChaos(t, 3)
+	c.history = aged.UnpackRelease(t, aged.Releases[len(aged.Releases)-1], c.nodes) // its policies keep all of chaos.*
+	harness.ServeAll(c.nodes)
+	c.waitWhole()
+	harness.WaitHolds(t, c.nodes) // the witness relies on them, and an upgrade takes seconds after a stop of all nodes
+	return c
+}
+
 func (c *chaos) startWitness() {
+	c.witness = witness.Start(c.witnessOptions())
+	c.t.Cleanup(c.witness.Stop)
+}
+
+func (c *chaos) witnessOptions() witness.Options {
 	endpoint, err := net.Listen("tcp", c.net.Here().String()+":0")
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.witness = witness.Start(witness.Options{
+	return witness.Options{
 		Nodes: len(c.nodes), Seed: c.seed, Pause: 50 * time.Millisecond, Patience: harness.ReadyWithin, Wrong: c.wrong, Counts: &c.witnessed,
 		Endpoint: endpoint, Long: harness.LongChaos(), Bursts: harness.LongChaos(),
 		Node: func(i int) (string, bool) { return c.nodes[i].URL(""), !c.down[i].Load() },
-	})
-	c.t.Cleanup(c.witness.Stop)
+	}
 }
 
 // wrong reports what an oracle says.

@@ -132,18 +132,23 @@ func (c *chaos) Starve(i int) {
 // Cut loses what one node sends to another.
 func (c *chaos) Cut(from, to int) { c.net.CutOneWay(c.hosts[from], c.hosts[to]) }
 
-// lossy drops a quarter of what comes from other nodes, and of what goes to them.
-const lossy = `add table inet bad
-add chain inet bad in { type filter hook input priority 0; }
-add chain inet bad out { type filter hook output priority 0; }
-add rule inet bad in iifname "peers" numgen random mod 100 < 25 drop
-add rule inet bad out oifname "peers" numgen random mod 100 < 25 drop
-`
-
 // Lose has a bad network. Without a tool that delays packets, they are only lost.
 func (c *chaos) Lose(i int) {
-	c.filter(i, lossy)
-	c.losing[i] = true
+	c.addRules(i, `in iifname "peers" numgen random mod 100 < 25 drop`, `out oifname "peers" numgen random mod 100 < 25 drop`)
+}
+
+const firewallChains = `add table inet bad
+add chain inet bad in { type filter hook input priority 0; }
+add chain inet bad out { type filter hook output priority 0; }
+`
+
+// addRules adds nftables rules to a node's firewall. Each starts with its chain, in or out.
+func (c *chaos) addRules(i int, rules ...string) {
+	c.t.Helper()
+	for _, rule := range rules {
+		c.filter(i, firewallChains+"add rule inet bad "+rule+"\n")
+	}
+	c.filtered[i] = true
 }
 
 func (c *chaos) filter(i int, rules string) {
@@ -160,13 +165,13 @@ func (c *chaos) filter(i int, rules string) {
 	}
 }
 
-// Heal ends what Cut and Lose do.
+// Heal ends all cuts, and removes all firewall rules.
 func (c *chaos) Heal() {
 	c.net.Heal()
-	for i := range c.losing {
+	for i := range c.filtered {
 		c.filter(i, "delete table inet bad\n")
 	}
-	clear(c.losing)
+	clear(c.filtered)
 }
 
 // Fill leaves 2 MiB on the disk. It shrinks the file system, which costs neither time nor memory.

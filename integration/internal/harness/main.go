@@ -81,5 +81,8 @@ func NotShort(t testing.TB) {
 	}
 }
 
+// Chaos reports whether this is a run of make chaos, of either size.
+func Chaos() bool { return os.Getenv("PUSHD_CHAOS") != "" }
+
 // LongChaos reports whether the fault tests run at full size.
 func LongChaos() bool { return os.Getenv("PUSHD_CHAOS") == "long" }

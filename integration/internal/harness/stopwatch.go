@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"os"
 	"testing"
 	"time"
 )
@@ -19,7 +18,7 @@ func (w stopwatch) WantWithin(t testing.TB, limit time.Duration, what string) {
 	t.Helper()
 	took := w.Elapsed()
 	t.Logf("%s after %v", what, took)
-	if os.Getenv("PUSHD_CHAOS") != "" && took > limit {
+	if Chaos() && took > limit {
 		t.Errorf("%s after %v, want within %v", what, took, limit)
 	}
 }
