@@ -7,8 +7,14 @@ import (
 )
 
 // BenchmarkScaleMinimumMemory fills the id tables of a node's three partitions under the Go memory limit that the
-// sizing page's minimum sets. It fails if the node's resident memory exceeds that minimum.
+// sizing page's minimum sets. It fails if the node's resident memory exceeds that minimum, also with the same events
+// without ids.
 func BenchmarkScaleMinimumMemory(b *testing.B) {
+	b.Run("with ids", func(b *testing.B) { fillMinimumMemory(b, true) })
+	b.Run("without ids", func(b *testing.B) { fillMinimumMemory(b, false) })
+}
+
+func fillMinimumMemory(b *testing.B, withIDs bool) {
 	const (
 		minimumMiB = 512
 		topics     = 1000
@@ -21,7 +27,11 @@ func BenchmarkScaleMinimumMemory(b *testing.B) {
 	for first := 0; first < events; first += topics {
 		var batch bytes.Buffer
 		for topic := range topics {
-			fmt.Fprintf(&batch, `{"topic":"device.%d","id":"event-%d","data":%q}`+"\n", topic, first+topic, scaleMark)
+			id := ""
+			if withIDs {
+				id = fmt.Sprintf(`"id":"event-%d",`, first+topic)
+			}
+			fmt.Fprintf(&batch, `{"topic":"device.%d",%s"data":%q}`+"\n", topic, id, scaleMark)
 		}
 		l.publishBatch("application/x-ndjson", batch.String())
 		peak = max(peak, resident(b, l.nodes))

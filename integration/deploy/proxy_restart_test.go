@@ -17,11 +17,6 @@ import (
 	"github.com/pushd/pushd/integration/internal/proxy"
 )
 
-func startGeneratedHAProxy(t *testing.T, nodes []*harness.Process) *harness.Process {
-	p := harness.NewNode(t, "haproxy")
-	return proxy.Serve(p, harness.Printed(t, "generate", "haproxy", "--nodes", proxy.ClientAddrs(nodes, ","), "--listen", p.Client), "-db", "-f")
-}
-
 // startGuidesCaddy runs the guide's Caddyfile with other addresses, and without certificates or the admin port.
 func startGuidesCaddy(t *testing.T, nodes []*harness.Process) *harness.Process {
 	page, err := os.ReadFile("../../cmd/pushd/docs/proxies.md")
@@ -63,7 +58,7 @@ type proxiedPage struct {
 func openProxiedPage(t *testing.T, nodes []*harness.Process) *proxiedPage {
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, eventSourcePage) }))
 	t.Cleanup(site.Close)
-	p := &proxiedPage{t: t, proxies: []*harness.Process{proxy.StartGeneratedNginx(t, nodes), startGeneratedHAProxy(t, nodes), startGuidesCaddy(t, nodes)}}
+	p := &proxiedPage{t: t, proxies: []*harness.Process{proxy.StartGeneratedNginx(t, nodes), proxy.StartGeneratedHAProxy(t, nodes), startGuidesCaddy(t, nodes)}}
 	p.tab = browser.Start(t).OpenPage(t, site.URL)
 	if err := p.tab.WaitFor("loaded"); err != nil {
 		t.Fatal(err)

@@ -56,3 +56,9 @@ func StartGeneratedNginx(t *testing.T, nodes []*harness.Process) *harness.Proces
 	preamble, _, _ := strings.Cut(fmt.Sprintf(NginxConfig, p.Dir, p.Client, ""), "upstream")
 	return Serve(p, preamble+harness.Printed(t, "generate", "nginx", "--nodes", ClientAddrs(nodes, ","), "--listen", p.Client)+"\n}", "-c")
 }
+
+// StartGeneratedHAProxy runs HAProxy with the file that pushctl generates for the nodes.
+func StartGeneratedHAProxy(t testing.TB, nodes []*harness.Process) *harness.Process {
+	p := harness.NewNode(t, "haproxy")
+	return Serve(p, harness.Printed(t, "generate", "haproxy", "--nodes", ClientAddrs(nodes, ","), "--listen", p.Client), "-db", "-f")
+}
