@@ -117,7 +117,7 @@ type (
 		Labels      map[string]string
 		Annotations map[string]string
 	}
-	statefulSet struct {
+	workload struct { // a StatefulSet or a Deployment
 		APIVersion string `yaml:"apiVersion"`
 		Kind       string
 		Metadata   objectMeta
@@ -125,7 +125,7 @@ type (
 			ServiceName string `yaml:"serviceName"`
 			Replicas    int
 			Policy      string `yaml:"podManagementPolicy"`
-			Selector    any
+			Selector    labelSelector
 			Template    struct {
 				Metadata objectMeta
 				Spec     podSpec
@@ -145,11 +145,11 @@ type (
 			FSGroup uint32                `yaml:"fsGroup"`
 			Seccomp struct{ Type string } `yaml:"seccompProfile"`
 		} `yaml:"securityContext"`
-		Spread     any `yaml:"topologySpreadConstraints"`
 		Containers []podContainer
 		Volumes    []struct {
-			Name   string
-			Secret struct {
+			Name     string
+			EmptyDir *struct{} `yaml:"emptyDir"`
+			Secret   struct {
 				Name string `yaml:"secretName"`
 			}
 		}
@@ -187,15 +187,29 @@ type (
 	}
 )
 
-func printedStatefulSet(t *testing.T) (set statefulSet) {
+// decodePrinted decodes one object of the printed manifest.
+func decodePrinted(t *testing.T, kind, name string, into any, options ...yaml.DecodeOption) {
 	t.Helper()
 	for doc := range strings.SplitSeq(harness.Printed(t, "generate", "kubernetes"), "\n---\n") {
-		if strings.Contains(doc, "\nkind: StatefulSet\n") {
-			if err := yaml.UnmarshalWithOptions([]byte(doc), &set, yaml.DisallowUnknownField()); err != nil {
+		if strings.Contains(doc, fmt.Sprintf("\nkind: %s\nmetadata:\n  name: %s\n", kind, name)) {
+			if err := yaml.UnmarshalWithOptions([]byte(doc), into, options...); err != nil {
 				t.Fatal(err)
 			}
+			return
 		}
 	}
+	t.Fatalf("the manifest has no %s %s", kind, name)
+}
+
+func printedEdges(t *testing.T) (edges workload) {
+	t.Helper()
+	decodePrinted(t, "Deployment", "pushd-edge", &edges, yaml.DisallowUnknownField())
+	return edges
+}
+
+func printedStatefulSet(t *testing.T) (set workload) {
+	t.Helper()
+	decodePrinted(t, "StatefulSet", "pushd", &set, yaml.DisallowUnknownField())
 	if set.Spec.Replicas != 3 || len(set.Spec.Template.Spec.Containers) != 1 {
 		t.Fatalf("got %+v, want three pods of one container", set.Spec)
 	}
@@ -214,7 +228,7 @@ func TestTheStatefulSetMeetsTheRestrictedPodSecurityStandard(t *testing.T) {
 }
 
 // newPod makes a pod of the set, with a new disk.
-func (s *statefulSet) newPod(i *image, name string, host *netns.Host, keyDir string) *container {
+func (s *workload) newPod(i *image, name string, host *netns.Host, keyDir string) *container {
 	i.t.Helper()
 	pod := &s.Spec.Template.Spec
 	spec := &pod.Containers[0]
@@ -224,12 +238,15 @@ func (s *statefulSet) newPod(i *image, name string, host *netns.Host, keyDir str
 		if e.From.Field.Path == "metadata.name" {
 			env[e.Name] = name
 		}
+		if label, ok := strings.CutPrefix(e.From.Field.Path, "metadata.labels"); ok {
+			env[e.Name] = s.Spec.Template.Metadata.Labels[strings.Trim(label, "[']")]
+		}
 	}
 	c := i.newContainer(name, host, spec.Args, env)
 	c.image.user = syscall.Credential{Uid: pod.Security.User, Gid: pod.Security.Group, Groups: []uint32{pod.Security.FSGroup}}
 	c.sandbox.ReadOnly = spec.Security["readOnlyRootFilesystem"] == true
 	for _, mount := range spec.Mounts {
-		if mount.Name == s.Spec.Claims[0].Metadata.Name { // a new disk is root's, and may be written by the group of the pod
+		if s.isDisk(mount.Name) { // a new disk is root's, and may be written by the group of the pod
 			at := filepath.Join(c.image.root, mount.Path)
 			i.must(errors.Join(os.Chown(at, 0, int(pod.Security.FSGroup)), os.Chmod(at, 0o2775|os.ModeSetgid)))
 			c.sandbox.Writable = append(c.sandbox.Writable, mount.Path)
@@ -242,7 +259,17 @@ func (s *statefulSet) newPod(i *image, name string, host *netns.Host, keyDir str
 	return c
 }
 
-func (s *statefulSet) waitProbes(c *container) {
+// isDisk reports whether a volume starts empty and can be written.
+func (s *workload) isDisk(name string) bool {
+	for _, volume := range s.Spec.Template.Spec.Volumes {
+		if volume.Name == name {
+			return volume.EmptyDir != nil
+		}
+	}
+	return len(s.Spec.Claims) > 0 && s.Spec.Claims[0].Metadata.Name == name
+}
+
+func (s *workload) waitProbes(c *container) {
 	c.T.Helper()
 	spec := &s.Spec.Template.Spec.Containers[0]
 	for _, p := range []probe{spec.Startup, spec.Readiness, spec.Liveness} {
@@ -251,7 +278,7 @@ func (s *statefulSet) waitProbes(c *container) {
 }
 
 // waitProbe waits until a probe of the pod succeeds.
-func (s *statefulSet) waitProbe(c *container, p probe) {
+func (s *workload) waitProbe(c *container, p probe) {
 	c.T.Helper()
 	for _, port := range s.Spec.Template.Spec.Containers[0].Ports {
 		if port.Name == p.Get.Port {
@@ -283,6 +310,9 @@ func TestTheStatefulSetRunsAClusterOfThePrintedImage(t *testing.T) {
 		set.waitProbes(c)
 	}
 	wantCluster(t, keyDir, all)
+	running := &namespace{t: t, image: image, net: net, keyDir: keyDir, hosts: names.String(), first: all[0]}
+	running.wantEdgePodsToServe()
+	running.wantTheGuideToScaleDown()
 
 	recipe := regexp.MustCompile(`pushctl (token .*) \|\n# +kubectl exec -i pushd-1 -- (.*)`).FindStringSubmatch(harness.Printed(t, "generate", "kubernetes"))
 	if recipe == nil {

@@ -31,7 +31,7 @@ var generatedFiles = []generated{
 	{name: "systemd", file: "systemd.service", usage: "a systemd unit that drains the node when it stops"},
 	{name: "docker", file: "Dockerfile", usage: "a Dockerfile"},
 	{name: "compose", file: "compose.yaml", usage: "a compose file with a node for each of --nodes"},
-	{name: "kubernetes", file: "kubernetes.yaml", usage: "StatefulSet, Services and PodDisruptionBudget"},
+	{name: "kubernetes", file: "kubernetes.yaml", usage: "StatefulSet, edge Deployment, Services and PodDisruptionBudget"},
 	{name: "nginx", file: "nginx.conf", usage: "an nginx configuration that balances clients over --nodes"},
 	{name: "haproxy", file: "haproxy.cfg", usage: "an HAProxy configuration that balances clients over --nodes"},
 	{name: "prometheus", file: "prometheus.yaml", usage: "Prometheus alert rules and a scrape configuration for --nodes"},

@@ -67,7 +67,7 @@ func FuzzGeneratedValuesContainNoSyntax(f *testing.F) {
 
 func TestAManifestWithoutAJoinListWarnsAgainstScaling(t *testing.T) {
 	for _, nodes := range []string{"a:1", "a:1,b:1,c:1"} {
-		out := mustPushd(t, "", "generate", "kubernetes", "--nodes", nodes)
+		out, _, _ := strings.Cut(mustPushd(t, "", "generate", "kubernetes", "--nodes", nodes), "kind: Deployment")
 		if strings.Contains(out, "Do not scale") == strings.Contains(out, "args: [agent, join") {
 			t.Errorf("%s: got %s, want either a join list or a warning", nodes, out)
 		}

@@ -36,7 +36,18 @@ spec:
     - {name: gossip, port: 7342}
     - {name: gossip-udp, port: 7342, protocol: UDP}
 ---
-# Keeps a quorum while machines are drained by evicting one pod at a time.
+# The scheduler's default rules spread a pod over hosts and zones, counting the pods that share all its Services.
+# This one keeps edge pods out of that count. Any topologySpreadConstraints would replace those rules.
+apiVersion: v1
+kind: Service
+metadata:
+  name: pushd-storage
+  labels: {app: pushd}
+spec:
+  clusterIP: None
+  selector: {app: pushd, role: storage}
+---
+# Keeps a quorum while machines are drained by evicting one storage pod at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -45,6 +56,8 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: {app: pushd}
+    matchExpressions:
+      - {key: role, operator: NotIn, values: [edge]}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -55,6 +68,7 @@ spec:
   serviceName: pushd-nodes
 {{if eq (len .Nodes) 1}}  # Do not scale this StatefulSet: without a join list, each pod would bootstrap its own cluster.
   # For more pods, generate this file again with --nodes.
+{{else}}  # Lower this only by one, after the last pod has left the cluster with 'pushctl agent leave'. Then delete its volume claim.
 {{end}}  replicas: {{len .Nodes}}
   # No pod is ready before the others have started, so OrderedReady would deadlock.
   podManagementPolicy: Parallel
@@ -62,7 +76,42 @@ spec:
     matchLabels: {app: pushd}
   template:
     metadata:
-      labels: {app: pushd}
+      labels: {app: pushd, role: storage}
+      {{- template "pod up to its image" .}}
+{{if gt (len .Nodes) 1}}          # Every pod has the same list. A new cluster is bootstrapped only when all of them are up and empty.
+          args: [agent, join{{range $i, $n := .Nodes}}, "pushd-{{$i}}.pushd-nodes:7342"{{end}}]
+{{end}}          env:
+            {{- template "pod from its variables"}}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 10Gi}
+---
+# Edge nodes serve clients and store no events. Raise replicas for more connections.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: pushd-edge
+  labels: {app: pushd}
+spec:
+  replicas: 0
+  selector:
+    matchLabels: {app: pushd, role: edge}
+  template:
+    metadata:
+      labels: {app: pushd, role: edge}
+      {{- template "pod up to its image" .}}
+          args: [agent, join{{range $i, $n := .Nodes}}, "pushd-{{$i}}.pushd-nodes:7342"{{end}}]
+          env:
+            - {name: PUSHD_ROLE, value: edge}
+            {{- template "pod from its variables"}}
+        - name: data
+          emptyDir: {}
+
+{{- define "pod up to its image"}}
       annotations:
         prometheus.io/scrape: "true"
         prometheus.io/port: "7343"
@@ -74,20 +123,17 @@ spec:
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {app: pushd}
       containers:
         - name: pushd
           image: {{yaml .Image}}
-{{if gt (len .Nodes) 1}}          # Every pod has the same list. A new cluster is bootstrapped only when all of them are up and empty.
-          args: [agent, join{{range $i, $n := .Nodes}}, "pushd-{{$i}}.pushd-nodes:7342"{{end}}]
-{{end}}          env:
+{{- end}}
+
+{{- define "pod from its variables"}}
             - name: PUSHD_NODE_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # Kubernetes 1.35 and later copy this label from the machine. Without it, the node has no zone.
+            - name: PUSHD_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - {name: PUSHD_HEALTH_ADDR, value: "0.0.0.0:7343"}
             - {name: PUSHD_CLUSTER_KEY_FILE, value: /keys/cluster.key}
             - {name: PUSHD_AUTH_HS256_KEY_FILE, value: /keys/auth.key}
@@ -122,10 +168,4 @@ spec:
       volumes:
         - name: keys
           secret: {secretName: pushd-keys}
-  volumeClaimTemplates:
-    - metadata:
-        name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        resources:
-          requests: {storage: 10Gi}
+{{- end}}
