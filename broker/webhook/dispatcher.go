@@ -123,6 +123,7 @@ type Dispatcher struct {
 	logged    int
 	warned    time.Time // of ErrNoConnection
 	verifying map[string]*verification
+	census    census
 	counters  Stats // those that count since this node started
 }
 

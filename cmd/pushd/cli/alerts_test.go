@@ -18,6 +18,7 @@ import (
 var healthy = map[string]string{
 	"up": "1x60", "pushd_ready": "1x60", "pushd_partitions": "3x60", "pushd_partition_leaderless": "0x60", "pushd_partition_under_replicated": "0x60",
 	"pushd_replica_lag_seconds": "0x60", "pushd_replica_missing_events": "0x60", "pushd_leader_changes_total": "8x60", "pushd_certificate_remaining_seconds": "8e6x60",
+	"pushd_catalog_leaderless": "0x59 1", "pushd_webhook_oldest_age_seconds": "60x60",
 	"pushd_disk_free_bytes": "9e10x60", "pushd_disk_min_free_bytes": "2e9x60", "process_open_fds": "100x60", "process_max_fds": "1e6x60",
 	`pushd_damage_found_total{kind="record"}`: "0x60", `pushd_damage_repaired_total{kind="record"}`: "0x60",
 	`pushd_limit_reached_total{limit="readers"}`: "0x60", "pushd_webhook_dead_letters_total": "0x60",
@@ -35,12 +36,15 @@ var faults = map[string]struct {
 	metrics map[string]string
 	also    []string
 }{
-	"PushdMostNodesDown":          {map[string]string{"up": "0x60"}, []string{"PushdNodeDown"}},
+	"PushdMostNodesDown":          {map[string]string{"up": "1 0x60", "pushd_ready": "1 stale"}, []string{"PushdNodeDown"}},
 	"PushdPartitionWithoutLeader": {map[string]string{"pushd_partition_leaderless": "3x60"}, nil},
 	"PushdDiskFull":               {map[string]string{"pushd_disk_free_bytes": "1e9x60"}, []string{"PushdDiskNearlyFull"}},
 	"PushdDamageNotRepaired":      {map[string]string{`pushd_damage_found_total{kind="record"}`: "1x60"}, nil},
-	"PushdNodeDown":               {map[string]string{"up": "0x60"}, []string{"PushdMostNodesDown"}},
-	"PushdNodeNotReady":           {map[string]string{"pushd_ready": "0x60"}, nil},
+	"PushdNodeDown":               {map[string]string{"up": "0x60"}, nil},
+	"PushdNodeNotReady":           {map[string]string{"pushd_ready": "0x60"}, []string{"PushdMostNodesDown"}},
+	"PushdCatalogWithoutLeader":   {map[string]string{"pushd_catalog_leaderless": "1x60"}, nil},
+	"PushdPeerUnreachable":        {map[string]string{`pushd_peer_unreachable{peer="n2"}`: "1x60"}, nil},
+	"PushdWebhookStalled":         {map[string]string{"pushd_webhook_oldest_age_seconds": "0+30x60"}, nil},
 	"PushdUnderReplicated":        {map[string]string{"pushd_partition_under_replicated": "2x60"}, nil},
 	"PushdReplicaMissingEvents":   {map[string]string{"pushd_replica_missing_events": "5x60"}, nil},
 	"PushdReplicaLags":            {map[string]string{"pushd_replica_lag_seconds": "60x60"}, nil},
@@ -48,7 +52,7 @@ var faults = map[string]struct {
 	"PushdPublishSlow":            {map[string]string{`pushd_publish_duration_seconds_bucket{le="0.5"}`: "0+90x60"}, nil},
 	"PushdDiskSlow":               {map[string]string{`pushd_log_sync_duration_seconds_bucket{le="0.25"}`: "0+90x60"}, nil},
 	"PushdDiskNearlyFull":         {map[string]string{"pushd_disk_free_bytes": "3e9x60"}, nil},
-	"PushdCertificateExpires":     {map[string]string{"pushd_certificate_remaining_seconds": "6e5x200"}, nil},
+	"PushdCertificateExpires":     {map[string]string{"pushd_certificate_remaining_seconds": "6e5x200", "pushd_ready": "1x200"}, nil},
 	"PushdDamageFound":            {map[string]string{`pushd_damage_found_total{kind="record"}`: "0x50 1x10", `pushd_damage_repaired_total{kind="record"}`: "0x51 1x9"}, nil},
 	"PushdClientsRefused":         {map[string]string{`pushd_limit_reached_total{limit="readers"}`: "0+5x60"}, nil},
 	"PushdAdmissionOverloaded":    {map[string]string{`pushd_admission_refused_total{reason="timeout"}`: "0+500x60"}, nil},

@@ -23,6 +23,8 @@ var dashboardRows = []struct {
 	{"Cluster", []panel{
 		{"Ready nodes", "short", []line{{`sum(pushd_ready{SEL})`, "ready"}, {`max by (state) (pushd_cluster_nodes{SEL})`, "{{state}}"}}},
 		{"Unhealthy partitions", "short", []line{{`max(pushd_partition_leaderless{SEL})`, "without leader"}, {`sum(pushd_partition_under_replicated{SEL})`, "under-replicated"}}},
+		{"Catalog without leader", "short", []line{{`min(pushd_catalog_leaderless{SEL})`, "without leader"}}},
+		{"Unreachable peer ports", "short", []line{{`sum by (peer) (pushd_peer_unreachable{SEL})`, "callers of {{peer}}"}}},
 		{"Partitions led", "short", []line{{`pushd_partition_led{SEL}`, "{{instance}}"}}},
 		{"Replica lag", "s", []line{{`pushd_replica_lag_seconds{SEL}`, "{{instance}}"}}},
 		{"Leader changes", "short", []line{{`increase(pushd_leader_changes_total{SEL}[5m])`, "{{instance}}"}}},
@@ -49,6 +51,8 @@ var dashboardRows = []struct {
 	{"Webhooks", []panel{
 		{"Requests", "ops", []line{{`sum(rate(pushd_webhook_delivered_total{SEL}[1m]))`, "delivered"}, {`sum(rate(pushd_webhook_failures_total{SEL}[1m]))`, "failed"}}},
 		{"Response time", "s", quantiles("pushd_webhook_attempt_duration_seconds")},
+		{"Undelivered events", "short", []line{{`sum(pushd_webhook_backlog{SEL})`, "all webhooks"}}},
+		{"Oldest undelivered event", "s", []line{{`max(pushd_webhook_oldest_age_seconds{SEL})`, "all webhooks"}}},
 		{"Queued events", "short", []line{{`pushd_webhook_queue{SEL}`, "{{instance}}"}}},
 		{"Failing endpoints", "short", []line{{`max(pushd_webhook_endpoint_failing{SEL})`, "failing"}, {`max(pushd_webhook_endpoint_suspended{SEL})`, "suspended"}}},
 	}},

@@ -84,6 +84,9 @@ func TestAlertsAndDashboardUseMetricsThatExist(t *testing.T) {
 			if name == "pushd_certificate_remaining_seconds" {
 				continue // with TLS only; the script of TLS wants it
 			}
+			if name == "pushd_peer_unreachable" {
+				continue // only during a fault; integration/deploy closes a port
+			}
 			if !bytes.Contains(metrics, []byte("\n"+name+"{")) && !bytes.Contains(metrics, []byte("\n"+name+" ")) {
 				t.Errorf("%s uses %s, which the node does not export", filepath.Base(file), name)
 			}

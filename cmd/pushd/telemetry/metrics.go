@@ -20,6 +20,7 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/internal/webpush"
 	"github.com/pushd/pushd/edge"
 	"github.com/pushd/pushd/edge/pusher"
+	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -91,6 +92,7 @@ type Reading struct {
 	Cluster  Cluster
 
 	Revocations  int
+	WebhookLag   protocol.WebhookLag
 	Scheduled    []broker.ScheduledStats
 	Pusher       map[string]pusher.Stats            // by app
 	Consumers    map[string]webhook.ConsumerFigures // by name
@@ -114,6 +116,9 @@ type Cluster struct {
 	CatchingUp      int               // replicas of this node
 	Refilling       uint64            // of those, replicas whose data was damaged
 	Lag             time.Duration     // of the slowest follower of this node
+
+	CatalogLeaderless int               // 1 if this node knows no leader of the catalog that it can call, else 0
+	Unreachable       map[string]uint64 // 1 for the name of each live node that this one cannot call
 }
 
 // Observe has each collection read the node's parts.

@@ -13,18 +13,23 @@
 #       # tls_config: {ca_file: /etc/prometheus/ca.crt}
 #       static_configs:
 #         - targets: [{{range $i, $n := .Nodes}}{{if $i}}, {{end}}"{{$n}}"{{end}}]
+#
+# The job can have any name. Give each cluster its own job.
 
 groups:
   - name: pushd
     rules:
       # Critical: clients cannot publish, or events may be lost.
       - alert: PushdMostNodesDown
-        expr: sum by (job) (up{job="pushd"}) <= count by (job) (up{job="pushd"}) / 2
+        # Discovery may drop a node that is down, so this remembers the jobs of the last day.
+        expr: |
+          (group by (job, namespace) (last_over_time(pushd_ready[1d]) or up{job="pushd"}) unless on (job, namespace) pushd_ready == 1)
+          or absent(last_over_time(pushd_ready[1d]) or up{job="pushd"})
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Only {{value}} nodes respond: the cluster has no quorum"
-          description: "Start the others. If most of them are permanently lost, recover from the remaining nodes: 'pushctl cluster raft recover --help'."
+          summary: "No node is ready: the cluster is down or has no quorum"
+          description: "Start the storage nodes, or check that Prometheus can scrape them. If most of them are permanently lost, recover from the remaining nodes: 'pushctl cluster raft recover --help'."
       - alert: PushdPartitionWithoutLeader
         expr: pushd_partition_leaderless > 0
         for: 1m
@@ -32,6 +37,13 @@ groups:
         annotations:
           summary: "{{value}} partitions have no leader, according to {{label "instance"}}"
           description: "Most of a partition's replicas are down, or the network between them is. 'pushctl cluster status' names the nodes to start."
+      - alert: PushdCatalogWithoutLeader
+        expr: min by (job, namespace) (pushd_catalog_leaderless) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The catalog has no leader: revocations and changes to policies, webhooks and consumers fail"
+          description: "Most of its voters are down, or the network between them is. 'pushctl cluster status' names the nodes to start."
       - alert: PushdDiskFull
         expr: pushd_disk_free_bytes < pushd_disk_min_free_bytes
         for: 1m
@@ -49,7 +61,7 @@ groups:
 
       # Warning: the cluster works, with less redundancy or headroom.
       - alert: PushdNodeDown
-        expr: up{job="pushd"} == 0
+        expr: up == 0 and on (job, instance) (last_over_time(pushd_ready[1d]) or up{job="pushd"})
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -62,6 +74,13 @@ groups:
         annotations:
           summary: "{{label "instance"}} runs, but is not ready to serve clients"
           description: "GET /readyz?verbose on the node lists the reasons."
+      - alert: PushdPeerUnreachable
+        expr: sum by (job, peer) (pushd_peer_unreachable) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{label "peer"}} is up, but {{value}} nodes cannot call it at its peer address"
+          description: "Check the firewall, the MTU and --advertise-addr. 'pushctl cluster status' names the address and the callers."
       - alert: PushdUnderReplicated
         expr: sum by (job) (pushd_partition_under_replicated) > 0
         for: 10m
@@ -139,7 +158,7 @@ groups:
           summary: "{{label "instance"}} has too little CPU for the TLS handshakes and token checks of new clients"
           description: "A reconnect storm should have ended by now. Add cores or edge nodes, or find the clients that reconnect without backoff."
       - alert: PushdFilesRunOut
-        expr: process_open_fds{job="pushd"} > 0.9 * process_max_fds{job="pushd"}
+        expr: process_open_fds > 0.9 * process_max_fds and on (job, instance) pushd_ready
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -158,6 +177,13 @@ groups:
         annotations:
           summary: "Scheduled events of partition {{label "partition"}} are {{value}} s late"
           description: "They are published once the partition has a leader and disk space. 'pushctl cluster status' says what is missing."
+      - alert: PushdWebhookStalled
+        expr: max by (job) (pushd_webhook_oldest_age_seconds) > 900
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "An event has waited {{duration}} for delivery to a webhook"
+          description: "'pushctl webhooks' shows which are failing, paused or disabled. Repair, resume or delete them. Raise the threshold if other people run the endpoints."
       - alert: PushdWebhookEventsGivenUp
         expr: sum by (job) (increase(pushd_webhook_dead_letters_total[15m])) > 0
         labels: {severity: warning}

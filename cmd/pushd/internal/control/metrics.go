@@ -22,6 +22,9 @@ type Stats struct {
 	CatchingUp      int               // replicas of this node
 	Refilling       uint64            // of those, replicas whose data was damaged
 	Lag             time.Duration     // of the slowest follower of this node
+
+	CatalogLeaderless int               // 1 if this node knows no leader of the catalog that it can call, else 0
+	Unreachable       map[string]uint64 // 1 for the name of each live node that this one cannot call
 }
 
 // StoreStats returns the metrics of the Raft store.
@@ -39,12 +42,7 @@ func (n *Controller) Stats() Stats {
 	}
 	s.MissingEvents = int64(n.groups.missingEvents())
 	noteCapacity(&s, n)
-	s.Partitions = len(n.catalog.Current().Partitions)
-	for p := range s.Partitions {
-		if _, known := n.broker.Leader(uint16(p)); !known {
-			s.Leaderless++
-		}
-	}
+	noteAvailability(&s, n)
 	for _, r := range n.groups.all() {
 		if !r.current.Load() {
 			s.CatchingUp++
@@ -75,6 +73,28 @@ func (n *Controller) followers(g *raftstore.Group) (slowest time.Duration, upToD
 		}
 	}
 	return slowest, upToDate
+}
+
+// noteAvailability adds the leaders and the nodes that this node cannot call to its metrics.
+func noteAvailability(s *Stats, n *Controller) {
+	isLed := func(g *raftstore.Group) bool {
+		leader, known := g.Leader()
+		return known && n.responds(leader)
+	}
+	for p, replicas := range n.catalog.Current().Partitions {
+		s.Partitions++
+		// Without a replica, a node only guesses the leader.
+		if r, open := n.groups.get(uint16(p)); open && !isLed(r.Group) || !open && !n.reachesHalf(replicas) {
+			s.Leaderless++
+		}
+	}
+	if !isLed(n.catalogGroup) {
+		s.CatalogLeaderless = 1
+	}
+	s.Unreachable = map[string]uint64{}
+	for id := range n.reach.failing(reportAfter) {
+		s.Unreachable[n.nodeName(id)] = 1
+	}
 }
 
 // noteCapacity adds this node's stored bytes and the progress of a split to its metrics.
