@@ -94,7 +94,12 @@ func newSite(t testing.TB, change ...func(*Options)) *site {
 
 func newSiteWith(t testing.TB, serve func(testing.TB, *Server) *site, change ...func(*Options)) *site {
 	t.Helper()
-	b := broker.New(broker.Options{Self: "self", Dir: t.TempDir(), TailBytes: 256 << 10}) // small, so that slow readers read from files
+	return newSiteWithTail(t, 256<<10, serve, change...) // small, so that slow readers read from files
+}
+
+func newSiteWithTail(t testing.TB, tailBytes int, serve func(testing.TB, *Server) *site, change ...func(*Options)) *site {
+	t.Helper()
+	b := broker.New(broker.Options{Self: "self", Dir: t.TempDir(), TailBytes: tailBytes})
 	c := &catalog.Catalog{ClusterID: "c1", Policies: []protocol.Policy{{Pattern: "few.**", MaxEvents: 2}}}
 	for id := range 4 {
 		c.Partitions = append(c.Partitions, []string{"self"})

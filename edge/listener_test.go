@@ -83,7 +83,12 @@ type twoListeners struct {
 
 func newTwoListeners(t *testing.T, secure, proxy bool, change ...func(*Options)) *twoListeners {
 	t.Helper()
-	h := &twoListeners{site: newSite(t, append([]func(*Options){trusting("127.0.0.0/8", 0)}, change...)...)}
+	return addListener(t, newSite(t, append([]func(*Options){trusting("127.0.0.0/8", 0)}, change...)...), secure, proxy)
+}
+
+func addListener(t *testing.T, s *site, secure, proxy bool) *twoListeners {
+	t.Helper()
+	h := &twoListeners{site: s}
 	d := ListenerOptions{ProxyProtocol: proxy}
 	if secure {
 		c, pool := loadCertificate(t)

@@ -87,13 +87,18 @@ func (r *sharedReader) handOver(s *Subscription, g *catchUp, unsent []broker.Ite
 }
 
 // rejoin returns a stalled subscription to its shared reader, if that still has the next chunk.
+// It writes immediately: by the reader's next turn, another subscription may have filled the socket.
 func (o *ownReader) rejoin() bool {
 	g := o.catchUp
 	if g == nil || g.shared == nil {
 		return false
 	}
 	if r := g.shared; !r.ended && g.seq >= r.firstSeq {
-		r.add(o.sub, g.seq)
+		s := o.sub
+		r.add(s, g.seq)
+		if r.reader != nil { // a visit may need it for a handover
+			r.visitWithinBudget(s, s.Sink.Conn())
+		}
 		return true
 	}
 	g.leaveShared()

@@ -111,7 +111,7 @@ func (s *Subscription) Cursor() string {
 // Position returns the cursor, and whether the client does not have it yet. It
 // returns "" while there are events to send, because they come with their cursors.
 func (s *Subscription) Position() (cursor string, moved bool) {
-	if s.shared != nil && s.seq != s.shared.nextSeq() || s.own != nil && s.own.catchUp != nil && len(s.own.catchUp.items) > 0 {
+	if s.HasUnsent() {
 		return "", false // see above
 	}
 	cursor = s.Cursor()
@@ -119,6 +119,11 @@ func (s *Subscription) Position() (cursor string, moved bool) {
 	moved, s.toldCursor = s.toldCursor != mark, mark
 	moved = moved || s.Read().Filter != nil // a chunk counts as told, including the skipped events after its last item
 	return cursor, moved
+}
+
+// HasUnsent reports whether events were read for the subscription and are not sent yet.
+func (s *Subscription) HasUnsent() bool {
+	return s.shared != nil && s.seq != s.shared.nextSeq() || s.own != nil && s.own.catchUp != nil && len(s.own.catchUp.items) > 0
 }
 
 // HasPosition reports whether the subscription has a position.

@@ -2,6 +2,7 @@ package multi
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/encoding"
@@ -19,6 +20,7 @@ type response struct {
 	framing
 	session session.Session
 	conn    *httpconn.Conn
+	served []uint64 // the subscriptions of a poll that have had a turn
 	opening int  // subscriptions without a result
 	due     bool // a poll ends as soon as none is opening
 	chunked bool
@@ -104,6 +106,9 @@ func (s *response) Consume(b []byte) int {
 
 // Format is called when events are about to be written, which is what a poll waits for.
 func (s *response) Format(id *uint64) encoding.Options {
+	if !s.sse && !slices.Contains(s.served, *id) {
+		s.served = append(s.served, *id)
+	}
 	s.markDue()
 	return encoding.Options{Encoder: s.framing, Chunked: s.chunked, Numbered: true, Number: *id}
 }
@@ -120,6 +125,8 @@ func (s *response) Handle(e loop.Event) {
 	case e == loop.Deadline:
 		s.markDue()
 		s.session.ExpireAfter(loop.ResponseTimeout)
+	case e == loop.Flushed && s.due:
+		s.finishIfOpen()
 	}
 }
 
@@ -183,10 +190,23 @@ func (s *response) markDue() {
 func (s *response) finishIfOpen() {
 	if c := s.session.Conn(); s.opening == 0 {
 		c.Loop().PostFor(c.ID(), func() {
-			s.sendPositions()
-			s.finish()
+			if !s.owesTurn() {
+				s.sendPositions()
+				s.finish()
+			}
 		})
 	}
+}
+
+// owesTurn reports whether a full socket has kept a subscription from sending any of its
+// events. If the poll ended now, the same could happen in every later one.
+func (s *response) owesTurn() bool {
+	for id := range s.session.Unsent {
+		if !slices.Contains(s.served, *id) {
+			return s.session.Conn().Backlog() > 0
+		}
+	}
+	return false
 }
 
 func (s *response) finish() {

@@ -16,7 +16,7 @@ type Session struct {
 	hub           *Hub
 	conn          *loop.Conn
 	principal     *auth.Principal // nil: authentication is off
-	subscriptions *subscription   // a linked list, newest first
+	subscriptions *subscription   // a linked list, in the order of their next turns
 }
 
 // Start hands a connection to a transport and starts its session.
@@ -106,9 +106,7 @@ func (s *Session) Handle(e loop.Event) bool {
 		s.hub.Metrics.Closed(wire.CloseTooSlow)
 		s.conn.Close() // without a notice, which would not arrive either
 	case e == loop.Flushed:
-		for sub := range s.all {
-			sub.resume()
-		}
+		s.takeTurns()
 	}
 	return s.Active() && !s.opening()
 }
