@@ -52,3 +52,31 @@ await Promise.all(range(2).map(() => assert.rejects(c.publish("jobs", 9, { tries
 assert.equal(c.base, url);
 `)
 }
+
+func TestTheJavaScriptClientPollsForAnEventThatOutlastsItsWebSocket(t *testing.T) {
+	newSite(t).playScript(`
+let polls = 0, stalls = 0;
+// Nothing arrives from a large message on, and the socket's timers run out.
+class Slow extends WebSocket {
+  set onmessage(receive) {
+    super.onmessage = (m) => {
+      if (this.busy) return;
+      if (m.data.length < 10000) return receive(m);
+      this.busy = true;
+      stalls++;
+      c.options.timeoutMs = 1;
+      c.sockets.forEach((socket) => socket.ping());
+      c.options.timeoutMs = 60000;
+    };
+  }
+}
+const c = new Client({ url, WebSocket: Slow, timeoutMs: 60000, fetch: (to, init) => (polls++, fetch(to, init)) });
+const sizes = [], sub = c.subscribe("a", { onEvent: (e) => sizes.push(e.data.length), onError() {} });
+await until(() => sub.state === "open");
+for (const size of [20000, 30000, 1]) {
+  await client.publish("a", "x".repeat(size));
+  await until(() => sizes.includes(size) || stalls > 3);
+}
+assert.deepEqual({ sizes, stalls, polls, via: sub.via }, { sizes: [20000, 30000, 1], stalls: 3, polls: 2, via: "ws" });
+`)
+}

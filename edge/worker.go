@@ -32,8 +32,8 @@ func (s *Server) newWorker(l *loop.Loop) loop.Worker {
 	w.posts = post.Publisher{Hub: w.hub, Loop: l, Errors: w.events}
 	w.http = httpconn.Server{
 		Router: w, Handler: s, Running: s.running, Limiter: &s.limiter, Metrics: &s.metrics,
-		HeadTimeout: s.options.Limits.HandshakeTimeout, IdleTimeout: s.options.Limits.IdleTimeout,
-		IsProbe: isProbe, IsPoll: isPull, MaxExcess: max(1, maxExcess/s.options.loops),
+		HeadTimeout: s.options.Limits.HandshakeTimeout, IdleTimeout: s.options.Limits.IdleTimeout, StallTimeout: s.options.Limits.StallTimeout,
+		IsDraining: w.hub.IsDraining, IsProbe: isProbe, IsPoll: isPull, MaxExcess: max(1, maxExcess/s.options.loops),
 	}
 	return w
 }

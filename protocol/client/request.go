@@ -103,10 +103,13 @@ func (r *request) saysMore(err, before error) bool {
 	return !answered || !errors.Is(err, ErrUnreachable)
 }
 
-// ask sends a request to one server, which has so long to answer it whole.
+// ask sends a request to one server, which may be silent for the duration limit. A large response on a slow link can take
+// longer in all.
 func (c *Client) ask(ctx context.Context, limit time.Duration, server string, r request) ([]byte, error) {
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+	limited, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	dead := time.AfterFunc(limit, func() { cancel(context.DeadlineExceeded) })
+	defer dead.Stop()
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	late := ctx.Err() != nil // says nothing about the server
@@ -117,7 +120,10 @@ func (c *Client) ask(ctx context.Context, limit time.Duration, server string, r 
 		if resp.StatusCode >= 300 {
 			return nil, c.attribute(refusal(resp), server)
 		}
-		body, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+		body, err = io.ReadAll(io.LimitReader(&watchedBody{resp.Body, dead, limit}, maxAnswer))
+	}
+	if errors.Is(err, context.Canceled) && limited.Err() != nil && ctx.Err() == nil {
+		err = asTimeout(err)
 	}
 	switch {
 	case err == nil:
@@ -135,6 +141,15 @@ func (c *Client) ask(ctx context.Context, limit time.Duration, server string, r 
 		return nil, &silentServer{server, err}
 	}
 	return nil, fmt.Errorf("%w: %s: %w", ErrUnreachable, server, err)
+}
+
+// asTimeout replaces the error of a request that was canceled for its silence. HTTP/2 and token functions do not
+// report the cause of a cancellation.
+func asTimeout(err error) error {
+	if errors.Is(err, ErrNoToken) {
+		return fmt.Errorf("%w: %w", ErrNoToken, context.DeadlineExceeded)
+	}
+	return context.DeadlineExceeded
 }
 
 // unsent marks the error of an attempt that never had a connection, for [unserved].

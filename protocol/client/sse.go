@@ -61,7 +61,7 @@ func (s *Subscription) openSSE(ctx context.Context) (source, error) {
 	return &eventStream{body: resp.Body, lines: bufio.NewReaderSize(body, readBuffer), cancel: cancel, dead: dead, token: token, tokens: s.client.tokens()}, nil
 }
 
-// watchedBody is the body of a stream. Whatever arrives, heartbeats too, shows that
+// watchedBody is the body of a response. Whatever arrives, heartbeats too, shows that
 // the server lives.
 type watchedBody struct {
 	io.Reader

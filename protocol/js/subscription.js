@@ -36,6 +36,8 @@ export class Subscription {
   /** @internal */
   lostAt = 0; // time of the first of them
   /** @internal */
+  stalls = 0; // WebSockets that worked and then timed out, since one last brought a stored event
+  /** @internal */
   pauseMs = 0; // before the next connection, as the server asks for
   /** @internal */
   works = false; // the connection has brought something
@@ -242,6 +244,7 @@ export class Subscription {
     if (!DENIALS.includes(err?.code)) client.leave(this.base);
     if (!this.failures) this.lostAt = Date.now();
     this.failures++;
+    if (err?.stalled && this.works && ++this.stalls > 1) await this.readPastStall();
     let blocked = false;
     if (this.mayBeBlocked(err)) {
       // Browsers don't say why a WebSocket fails. A short poll tells, and brings what is new.
@@ -263,6 +266,13 @@ export class Subscription {
     }
     if (blocked && !this.options.via && client.descend(this.via)) this.pauseMs = 1;
     else this.pauseMs = Math.max(this.pauseMs, client.askedMs(this.failures, err) + reconnectPause(Date.now() - this.lostAt));
+  }
+
+  /** @internal A WebSocket reports only whole messages, so a large event on a slow link looks like silence. A poll shows its progress. */
+  async readPastStall() {
+    const page = await readPage(this).catch(() => undefined); // the next connection reports a lasting failure
+    if (!page?.events.length) this.stalls = 0;
+    else this.lostAt = Date.now(); // the download was no outage
   }
 
   /** @internal Whether a failure may be that of the transport, and not of the node. @param {any} err */

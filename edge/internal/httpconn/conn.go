@@ -75,6 +75,8 @@ func (c *Conn) Handle(e loop.Event) {
 		c.receivedEOF()
 	case e == loop.Deadline && c.exchange != nil:
 		c.exchange.abortBody(os.ErrDeadlineExceeded)
+	case e == loop.Deadline && c.conn.Sending(c.server.patience()):
+		c.conn.ExpireAfter(c.server.StallTimeout)
 	case e == loop.Deadline:
 		if c.conn.HasInput() { // the request is incomplete
 			c.server.Metrics.Reached.Add(limits.Handshake)

@@ -31,9 +31,12 @@ type Server struct {
 	Limiter *limits.Conns
 	Metrics *metrics.Counters
 
-	HeadTimeout time.Duration // for the head of the first request
-	IdleTimeout time.Duration // between two requests
+	HeadTimeout  time.Duration // for the head of the first request
+	IdleTimeout  time.Duration // between two requests
+	StallTimeout time.Duration // a response outlasts other deadlines until its client has read nothing for so long
 
+	// IsDraining reports whether the node is stopping. nil means never.
+	IsDraining func() bool
 	// IsProbe reports whether a request is served even beyond the node's limit on connections.
 	IsProbe func(*http.Request) bool
 	// IsPoll reports whether a handler's request is canceled when its client stops sending. nil means none.
@@ -54,6 +57,14 @@ func (s *Server) Accept(c *loop.Conn) {
 	} else {
 		c.ExpireAfter(s.HeadTimeout)
 	}
+}
+
+// patience returns the stall timeout, or 0 during a drain, which does not wait for slow downloads.
+func (s *Server) patience() time.Duration {
+	if s.IsDraining != nil && s.IsDraining() {
+		return 0
+	}
+	return s.StallTimeout
 }
 
 // CloseIfIdle closes a connection that has waited [IdleWhenFull] for a request, or for

@@ -94,6 +94,9 @@ func (c *Conn) Stalled(d time.Duration) bool {
 	return c.backlog != nil && c.loop.timers.Tick-c.backlog.tick >= uint32(d/schedule.TickLength)
 }
 
+// Sending reports whether there is a backlog that has not stalled for a duration.
+func (c *Conn) Sending(stall time.Duration) bool { return c.backlog != nil && !c.Stalled(stall) }
+
 // drainBacklog sends the backlog when the socket has room again.
 func (c *Conn) drainBacklog() {
 	l, o := c.loop, c.backlog

@@ -78,7 +78,7 @@ func (l *Loop) newConn() *Conn {
 	slot := l.freeSlots[len(l.freeSlots)-1]
 	l.freeSlots = l.freeSlots[:len(l.freeSlots)-1]
 	c := l.connAt(slot)
-	*c = Conn{loop: l, id: ID{slot, c.id.Gen + 1}, handler: lingering{c}, Since: uint32(l.Now().Unix())}
+	*c = Conn{loop: l, id: ID{slot, c.id.Gen + 1}, handler: lingering{conn: c}, Since: uint32(l.Now().Unix())}
 	l.count.Add(1)
 	return c
 }

@@ -1,5 +1,11 @@
 package loop
 
+import (
+	"time"
+
+	"github.com/pushd/pushd/edge/netpoll"
+)
+
 // Handler is the protocol that a connection currently speaks.
 type Handler interface {
 	// Consume handles the start of b and returns how many bytes it has used. It returns 0
@@ -23,7 +29,10 @@ const (
 )
 
 // lingering discards input until the client closes its side.
-type lingering struct{ conn *Conn }
+type lingering struct {
+	conn  *Conn
+	stall time.Duration // see [Conn.LingerWhileSending]
+}
 
 func (lingering) Consume(b []byte) int { return len(b) }
 
@@ -31,10 +40,13 @@ func (h lingering) Handle(e Event) {
 	switch c := h.conn; {
 	case e == EOF && c.backlog != nil:
 		c.Pause()
+	case e == Deadline && c.Sending(h.stall):
+		c.ExpireAfter(netpoll.CloseTimeout)
 	case e == EOF, e == Deadline:
 		c.Close()
 	case e == Flushed:
 		c.Leave()
+		c.ExpireAfter(netpoll.CloseTimeout)
 		c.loop.poll.CloseWrite(c.fd)
 	}
 }
