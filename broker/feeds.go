@@ -14,8 +14,9 @@ func newFeeds(b *Broker) *feed.Set {
 	host := feedHost{b}
 	return feed.NewSet(feed.Options{
 		Node: host, Leaders: b.leaders, Sources: host, Bytes: b.options.TailBytes, MaxSelectors: feed.MaxSelectors,
-		Routing: func() catalog.Routing { return b.catalog.Load().Routing() },
-		Go:      func(f func(ctx context.Context)) bool { return b.spawn(func() { f(b.running) }) },
+		Routing:  func() catalog.Routing { return b.catalog.Load().Routing() },
+		Readable: func(ctx context.Context, partition uint16) bool { return b.hub.Readable(ctx, partition) },
+		Go:       func(f func(ctx context.Context)) bool { return b.spawn(func() { f(b.running) }) },
 	})
 }
 

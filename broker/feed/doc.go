@@ -12,6 +12,8 @@
 // event, it raises since only for the interests that match the event. So a busy topic does not disturb readers of a
 // quiet one.
 //
+// While no replica serves the partition, readers keep waiting, and the feed retries for all of them.
+//
 // # Concurrency
 //
 // All exported methods may be called by any goroutine. The set's lock is taken before a feed's. Readers are woken

@@ -19,6 +19,6 @@ const (
 	silence         = time.Second            // without a report, after which other replicas are asked for the leader
 	SilenceLimit    = 2 * time.Second        // without a report, after which the source is given up
 	LeaderBackoff   = 5 * time.Second        // for which a feed stays away from a leader that was silent
-	maxFailedRounds = 3                      // rounds without any source, after which readers ask other nodes themselves
+	maxFailedRounds = 3                      // rounds without any source, after which readers ask a replica themselves, if one serves reads
 	retryPause      = 20 * time.Millisecond  // after a stream has ended
 )

@@ -45,6 +45,8 @@ type Options struct {
 	Leaders Leaders
 	Sources Sources
 	Routing func() catalog.Routing // the current table; nil: Node.PartitionOf never changes
+	// Readable reports whether a replica serves reads of a partition. nil means that one does.
+	Readable func(ctx context.Context, partition uint16) bool
 	// Go runs f in a goroutine until the node stops. It returns false, and does not run f, if the node is stopping.
 	Go           func(f func(ctx context.Context)) bool
 	Bytes        int // of events that each feed keeps

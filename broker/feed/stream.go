@@ -13,6 +13,10 @@ import (
 // errBadFrame says that a frame can't be decoded, or does not fit the request.
 var errBadFrame = errors.New("the feed's frame is malformed")
 
+// errSkipped ends a stream that has skipped events. Every reader would have to ask a replica whether it has missed
+// any, whereas the first frame of the next stream tells that for all topics.
+var errSkipped = errors.New("the feed's source has skipped events")
+
 // stream is one attempt to get events from a node.
 type stream struct {
 	feed         *Feed
@@ -20,6 +24,7 @@ type stream struct {
 	id           uint64
 	anyNode      bool                      // the node need not be the leader
 	heard        atomic.Pointer[time.Time] // when the last frame came; nil: none has come
+	upTo         uint64                    // where the last frame ended
 	first        chan struct{}             // closed when the first frame has come
 	leader       string                    // a better source, which this one has named
 	leaderIsBack bool                      // the stream ended because the leader, which was silent, answers again
@@ -34,7 +39,12 @@ func (f *Feed) keepStream(ctx context.Context) {
 		} else {
 			clear(silent)
 			wait = min(2*wait, Tick)
-			if failed++; failed > maxFailedRounds {
+			// The first check comes a round early, so that a replica that has just returned is asked for a stream first.
+			switch failed++; {
+			case failed < maxFailedRounds:
+			case f.set.Readable != nil && !f.set.Readable(ctx, f.partition):
+				failed = 0 // readers would fare no better, so they keep waiting here
+			case failed > maxFailedRounds:
 				f.disconnect()
 			}
 		}
@@ -137,6 +147,11 @@ func (st *stream) receive(frame []byte) error {
 		return nil // the source ends the stream
 	}
 	now := time.Now()
+	if st.heard.Load() != nil && f.From != st.upTo {
+		st.heard.Store(&now)
+		return errSkipped
+	}
+	st.upTo = f.UpTo
 	w, ok := st.feed.receive(&f, now)
 	st.feed.wake(&w)
 	if !ok {

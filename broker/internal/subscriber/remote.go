@@ -89,14 +89,12 @@ func (c *partitionCursor) ask() {
 	s := c.reader.Subscription // which may have another state when the answer comes
 	ctx, cancel := context.WithCancel(s.hub.node.Running)
 	f := &fetch{done: make(chan struct{}), cancel: cancel}
+	isRetry := c.fetch != nil
 	c.fetch = f
 	q := c.remoteQuery()
 	s.hub.node.Go(func() {
 		defer cancel()
-		f.answer, f.err = s.hub.remoteReads.read(ctx, s.hub, q)
-		if f.err != nil {
-			replica.Pause(ctx, remoteRetry)
-		}
+		f.answer, f.err = s.hub.remoteReads.read(ctx, s.hub, q, isRetry)
 		close(f.done)
 		s.Wake()
 	})
