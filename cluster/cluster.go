@@ -84,6 +84,7 @@ type Cluster struct {
 	mu         sync.Mutex // guards what follows
 	self       Node
 	nodes      map[string]Node      // the others, by id
+	sorted     []Node               // the same by name; nil after a change
 	known      map[string]knownNode // last-known gossip addresses and names, by id
 	watchers   map[chan struct{}]struct{}
 	logged     map[string]loggedNode // what the log says of the nodes that were seen alive, by name
@@ -148,9 +149,12 @@ func newCluster(o Options, stop context.CancelFunc) *Cluster {
 func (c *Cluster) Nodes() []Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := append(slices.Collect(maps.Values(c.nodes)), c.self)
-	slices.SortFunc(all, func(a, b Node) int { return strings.Compare(a.Name+a.ID, b.Name+b.ID) })
-	return all
+	byName := func(a, b Node) int { return strings.Compare(a.Name+a.ID, b.Name+b.ID) }
+	if c.sorted == nil {
+		c.sorted = slices.SortedFunc(maps.Values(c.nodes), byName)
+	}
+	at, _ := slices.BinarySearchFunc(c.sorted, c.self, byName)
+	return slices.Concat(c.sorted[:at], []Node{c.self}, c.sorted[at:])
 }
 
 // Node returns a node by its id.

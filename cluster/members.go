@@ -74,7 +74,7 @@ func (c *Cluster) up(n Node) {
 			c.forgetLocked(id)
 		}
 	}
-	c.nodes[n.ID] = n
+	c.nodes[n.ID], c.sorted = n, nil
 	if c.sawOther.IsZero() {
 		c.sawOther = time.Now()
 		close(c.joined)
@@ -94,6 +94,7 @@ func (c *Cluster) downLocked(n Node, at time.Time) {
 		n.State = StateDead
 	}
 	delete(c.nodes, n.ID)
+	c.sorted = nil
 	if n.ClusterID == c.self.ClusterID && !c.nameHeld(n.Name) && len(c.goneLocked()) < maxKnown {
 		n.Gone = at
 		c.nodes[n.ID] = n
@@ -262,6 +263,7 @@ func (c *Cluster) forgetForeign(n Node) {
 func (c *Cluster) forgetLocked(id string) {
 	delete(c.nodes, id)
 	delete(c.known, id)
+	c.sorted = nil
 }
 
 // gone returns the nodes that died or left.

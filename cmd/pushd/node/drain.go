@@ -63,6 +63,7 @@ func (n *Node) Stop(ctx context.Context) {
 		if err := n.edge.Shutdown(ctx); err != nil && !errors.Is(err, context.Canceled) {
 			n.log.Warn("disconnected the clients that remained at the drain timeout", "err", err)
 		}
+		n.broadcaster.flush(ctx)
 		done()
 		wg.Wait()
 		if ctx.Err() == nil {

@@ -47,6 +47,7 @@ type Node struct {
 	catalog     *catalog.View
 	peers       peercall.Caller
 	link        *peer.Link
+	broadcaster *broadcaster
 	presence    *presence.Presence
 	recorder    *presencelog.Recorder
 	pusher      pusherApps
@@ -212,7 +213,7 @@ func (n *Node) openStore() error {
 	})
 	n.catalog = n.control.Catalog()
 	n.broker = broker.New(broker.Options{
-		Self: n.dir.NodeID, Dir: n.dir.File("part"), Peers: reportedPositions{newBrokerPeers(n.link, n.gossip), n.control}, Log: n.log, Damaged: n.control.PartitionDamaged, Answered: n.telemetry.Publish, Fatal: n.control.SegmentFailed, Now: n.clock.Now,
+		Self: n.dir.NodeID, Dir: n.dir.File("part"), Peers: reportedPositions{n.newBrokerPeers(), n.control}, Log: n.log, Damaged: n.control.PartitionDamaged, Answered: n.telemetry.Publish, Fatal: n.control.SegmentFailed, Now: n.clock.Now,
 		Catalog: n.catalog, Protocol: n.control.Spoken, RaiseFloor: n.control.RaiseFloor, CommitInterval: n.cfg.CommitInterval,
 		Provisional: func() bool { return n.clock.State() != clock.Known },
 		RewriteRate: n.cfg.TransferMiB << 20 / 2, // each byte is read and written

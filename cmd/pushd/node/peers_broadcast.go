@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cmd/pushd/internal/peercall"
@@ -21,6 +22,12 @@ const (
 	// broadcastTimeout is longer than the link takes to close a silent connection. If a call were abandoned earlier,
 	// the peer could handle it concurrently with the next one.
 	broadcastTimeout = 30 * time.Second
+
+	// The pause between two calls to a peer grows with the cluster, so that a node's rate of calls does not.
+	unpacedNodes          = 5
+	broadcastPausePerNode = time.Millisecond // beyond those
+	maxBroadcastPause     = 50 * time.Millisecond
+	broadcastFlushTimeout = time.Second // for which a stopping node waits for its queues
 )
 
 // brokerPeers implements [broker.Peers].
@@ -29,18 +36,20 @@ type brokerPeers struct {
 	*broadcaster
 }
 
-func newBrokerPeers(link *peer.Link, gossip *cluster.Cluster) brokerPeers {
-	return brokerPeers{peers{link, gossip}, &broadcaster{self: gossip.Self().ID, nodes: gossip.Nodes, call: link.Call}}
+func (n *Node) newBrokerPeers() brokerPeers {
+	n.broadcaster = &broadcaster{self: n.dir.NodeID, nodes: n.gossip.Nodes, call: n.link.Call}
+	return brokerPeers{peers{n.link, n.gossip}, n.broadcaster}
 }
 
 // broadcaster sends ephemeral events to all other nodes, in order and at most once. A peer handles calls concurrently,
 // so each peer has one call in flight, and the events that arrive meanwhile form the next batch. A queue and its
-// goroutine exist only while there is something to send; closing the link ends them.
+// goroutine end with the first pause in which no event arrives, so the next event goes immediately.
 type broadcaster struct {
 	self    string
 	nodes   func() []cluster.Node
 	call    func(ctx context.Context, node string, method uint8, req []byte) ([]byte, error)
 	dropped atomic.Uint64
+	began   time.Time // of the first broadcast, from which the pauses count
 
 	mu     sync.Mutex                 // guards queues and their contents
 	queues map[string]*broadcastQueue // by node ID
@@ -49,17 +58,19 @@ type broadcaster struct {
 type broadcastQueue struct {
 	entries [][]byte // each holds one or more encoded events
 	bytes   int
-	batches bool // the peer reads more than the first event of a call
+	pause   time.Duration // after a call that was not full
+	batches bool          // the peer reads more than the first event of a call
 }
 
 // Broadcast queues concatenated events for every live peer. A full queue drops its oldest events. The method must be
 // the same in all calls.
 func (b *broadcaster) Broadcast(method uint8, events []byte) {
 	nodes := peercall.Living(b.nodes())
+	pause := min(time.Duration(len(nodes)-unpacedNodes)*broadcastPausePerNode, maxBroadcastPause)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.queues == nil {
-		b.queues = map[string]*broadcastQueue{}
+		b.queues, b.began = map[string]*broadcastQueue{}, time.Now()
 	}
 	for _, n := range nodes {
 		if n.ID == b.self {
@@ -71,7 +82,7 @@ func (b *broadcaster) Broadcast(method uint8, events []byte) {
 			b.queues[n.ID] = q
 			go b.send(n.ID, method, q)
 		}
-		q.batches = internode.BatchedBroadcasts.In(n.Protocols.Max)
+		q.batches, q.pause = internode.BatchedBroadcasts.In(n.Protocols.Max), pause
 		q.entries, q.bytes = append(q.entries, events), q.bytes+len(events)+broadcastEntryBytes
 		b.trim(q, maxBroadcastBytes)
 	}
@@ -79,6 +90,20 @@ func (b *broadcaster) Broadcast(method uint8, events []byte) {
 
 // BroadcastsDropped returns how many events were not confirmed by a peer, counted once per peer.
 func (b *broadcaster) BroadcastsDropped() uint64 { return b.dropped.Load() }
+
+// flush waits until the queued events are sent. It gives up on peers that do not respond.
+func (b *broadcaster) flush(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, broadcastFlushTimeout)
+	defer cancel()
+	for {
+		b.mu.Lock()
+		idle := len(b.queues) == 0
+		b.mu.Unlock()
+		if idle || !broker.Pause(ctx, maxBroadcastPause) {
+			return
+		}
+	}
+}
 
 // trim drops the oldest events beyond a limit. b.mu is held.
 func (b *broadcaster) trim(q *broadcastQueue, limit int) {
@@ -90,10 +115,11 @@ func (b *broadcaster) trim(q *broadcastQueue, limit int) {
 
 func (b *broadcaster) send(node string, method uint8, q *broadcastQueue) {
 	for {
-		req, events := b.nextBatch(node, q)
+		req, events, pause := b.nextBatch(node, q)
 		if events == 0 {
 			return
 		}
+		next := time.Since(b.began).Truncate(pause) + pause // the same for all queues, so that the process wakes once
 		ctx, cancel := context.WithTimeout(context.Background(), broadcastTimeout)
 		_, err := b.call(ctx, node, method, req)
 		cancel()
@@ -105,11 +131,12 @@ func (b *broadcaster) send(node string, method uint8, q *broadcastQueue) {
 			b.trim(q, 0)
 			b.mu.Unlock()
 		}
+		time.Sleep(next - time.Since(b.began))
 	}
 }
 
-// nextBatch takes the events of the next call. If there are none, it removes the queue.
-func (b *broadcaster) nextBatch(node string, q *broadcastQueue) (req []byte, events uint64) {
+// nextBatch takes the events of the next call, and returns the pause after it. If there are none, it removes the queue.
+func (b *broadcaster) nextBatch(node string, q *broadcastQueue) (req []byte, events uint64, pause time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for len(q.entries) > 0 && (events == 0 || q.batches && len(req) < broadcastCallBytes) {
@@ -119,7 +146,10 @@ func (b *broadcaster) nextBatch(node string, q *broadcastQueue) (req []byte, eve
 	if events == 0 {
 		delete(b.queues, node)
 	}
-	return req, events
+	if q.batches && len(req) < broadcastCallBytes {
+		pause = q.pause
+	}
+	return req, events, pause
 }
 
 // pop removes the oldest event of a queue that is not empty.
