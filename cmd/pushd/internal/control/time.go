@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	clockRetry  = 20 * time.Millisecond // between questions to a node, until the time is known
-	clockPeriod = 10 * time.Second      // between later ones
-	clockQuiet  = 2 * time.Second       // a shorter wait for other nodes is not logged
+	clockRetry    = 20 * time.Millisecond  // between questions to a node, until the time is known,
+	maxClockRetry = 500 * time.Millisecond // growing to this while no storage node comes or goes
+	clockPeriod   = 10 * time.Second       // between later ones
+	clockQuiet    = 2 * time.Second        // a shorter wait for other nodes is not logged
 )
 
 // timekeeper compares this node's clock with the others'. DESIGN.md explains the rules.
@@ -61,9 +62,9 @@ func (k *timekeeper) run(ctx context.Context) {
 	release := sync.OnceFunc(func() { close(k.usable) })
 	k.settle(ctx, release)
 	for ctx.Err() == nil {
-		// The question carries this node's time. So the first round also corrects nodes with a provisional time, before
+		// The question carries this node's time. So the first round also corrects storage nodes with a provisional time, before
 		// this node's votes can make them leaders.
-		readings := k.readAll(ctx, askTimeout)
+		readings := k.readAll(ctx, askTimeout, k.otherStorage())
 		k.n.clock.Follow(readings, k.storageNodes())
 		k.logSkew(readings)
 		release()
@@ -71,7 +72,7 @@ func (k *timekeeper) run(ctx context.Context) {
 	}
 }
 
-// settle asks the other nodes until the time is known or ctx ends. Each has its own question, so one that hangs delays
+// settle asks the storage nodes until the time is known or ctx ends. Each has its own question, so one that hangs delays
 // nothing. It calls release if the time is provisional meanwhile.
 func (k *timekeeper) settle(ctx context.Context, release func()) {
 	type response struct {
@@ -88,9 +89,10 @@ func (k *timekeeper) settle(ctx context.Context, release func()) {
 	tick := time.NewTicker(clockRetry)
 	defer tick.Stop()
 	began, responses, asking, heard := time.Now(), make(chan response), map[string]bool{}, map[string]clock.Reading{}
+	peers, changed := k.otherStorage(), began
 	for ask := true; ctx.Err() == nil; {
 		readings := []clock.Reading{k.own()}
-		for _, peer := range k.others() {
+		for _, peer := range peers {
 			if r, ok := heard[peer.ID]; ok {
 				readings = append(readings, r)
 			}
@@ -115,9 +117,14 @@ func (k *timekeeper) settle(ctx context.Context, release func()) {
 		select {
 		case <-ctx.Done():
 		case <-gossip:
-			ask = true
+			now := k.otherStorage()
+			if ask = !slices.EqualFunc(peers, now, sameProcess); ask {
+				peers, changed = now, time.Now()
+				tick.Reset(clockRetry)
+			}
 		case <-tick.C:
 			ask = true
+			tick.Reset(min(max(clockRetry, time.Since(changed)/10), maxClockRetry))
 		case r := <-responses:
 			ask, asking[r.node], heard[r.node] = false, false, r.reading
 			if !r.ok {
@@ -180,6 +187,13 @@ func (k *timekeeper) others() []cluster.Node {
 	return slices.DeleteFunc(peercall.Living(k.n.gossip.Nodes()), func(peer cluster.Node) bool { return peer.ID == k.n.dir.NodeID })
 }
 
+// otherStorage returns the other nodes whose clocks count.
+func (k *timekeeper) otherStorage() []cluster.Node {
+	return slices.DeleteFunc(k.others(), func(peer cluster.Node) bool { return peer.Role == placement.RoleEdge })
+}
+
+func sameProcess(a, b cluster.Node) bool { return a.ID == b.ID && a.Started.Equal(b.Started) }
+
 func (k *timekeeper) own() clock.Reading {
 	r := k.n.clock.Read()
 	r.Node, r.Storage = k.n.cfg.NodeName, k.n.cfg.Role != placement.RoleEdge || noneReportsAClock(k.others())
@@ -194,8 +208,7 @@ func noneReportsAClock(peers []cluster.Node) bool {
 }
 
 // readAll returns this node's reading, and then those of the nodes that respond in time.
-func (k *timekeeper) readAll(ctx context.Context, limit time.Duration) []clock.Reading {
-	others := k.others()
+func (k *timekeeper) readAll(ctx context.Context, limit time.Duration, others []cluster.Node) []clock.Reading {
 	readings := make([]clock.Reading, 1+len(others))
 	var wg sync.WaitGroup
 	for i, peer := range others {

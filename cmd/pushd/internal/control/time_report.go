@@ -28,7 +28,7 @@ func (k *timekeeper) missing() error {
 
 // problems asks all nodes for their clocks, and describes what is wrong with them.
 func (k *timekeeper) problems(ctx context.Context) (list []string) {
-	readings := k.readAll(ctx, statusTimeout)
+	readings := k.readAll(ctx, statusTimeout, k.others())
 	reason := k.waiting.Load()
 	switch readings[0].State {
 	case clock.Known:
