@@ -17,6 +17,7 @@ type audience struct {
 	names    func(replica uint64) string // of the replicas' nodes
 	members  []*present                  // in order of id
 	sources  map[uint64]*membersView
+	charged  int64 // see [Presence.charge]
 	watchers []*watcher
 	began    time.Time     // when it was made
 	idle     time.Time     // since when there are no watchers
@@ -46,6 +47,7 @@ type presentSource struct {
 
 // membersView says how much of one node's member list is here.
 type membersView struct {
+	bytes   int64 // of those members
 	have    uint64
 	started uint64              // 0: no fetch of all members is under way
 	seen    map[string]struct{} // by that fetch
@@ -90,6 +92,7 @@ func (a *audience) find(id string) (int, bool) {
 
 // put records how a node knows a member.
 func (a *audience) put(replica uint64, m memberSource) {
+	a.count(replica, &m, 1)
 	at, ok := a.find(m.id)
 	if !ok {
 		a.happens(m.id, nil)
@@ -102,6 +105,7 @@ func (a *audience) put(replica uint64, m memberSource) {
 			if m.infoAt != s.infoAt || m.status.at != s.status.at {
 				a.happens(m.id, p)
 			}
+			a.count(replica, &s.memberSource, -1)
 			s.memberSource = m
 			return
 		}
@@ -123,6 +127,7 @@ func (a *audience) drop(replica uint64, id string) {
 	if i < 0 {
 		return
 	}
+	a.count(replica, &p.sources[i].memberSource, -1)
 	if len(p.sources) == 1 {
 		a.happens(id, p)
 		a.members = slices.Delete(a.members, at, at+1)

@@ -31,6 +31,8 @@ const (
 	maxAsked        = 1 << 10 // topics in one question
 	maxMembersBytes = 4 << 20 // of an answer, about
 	lingerBytes     = 600     // memory of a member without a connection, besides info and status
+	presentBytes    = 200     // memory of a member of another node, besides its id, info and status
+	viewBytes       = 64      // memory for each other node that has members in a topic
 	minMemberBytes  = 6
 )
 

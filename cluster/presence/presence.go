@@ -50,6 +50,7 @@ type Presence struct {
 	asks      atomic.Uint64 // questions to other nodes
 	unheard   atomic.Uint64 // those without an answer
 	lingering atomic.Int64  // see LingeringBytes
+	remote    atomic.Int64  // see RemoteBytes
 
 	// turnstile is taken before mu by joins and lists. Thousands of them may wait at once,
 	// while Update and Leave, which event loops call, wait for at most one.
@@ -166,6 +167,7 @@ func (p *Presence) unwatch(topic string, w *watcher, now time.Time) {
 	}
 	if a.unwatch(w); len(a.watchers) == 0 {
 		a.idle = now
+		p.charge(a)
 	}
 }
 
@@ -361,8 +363,9 @@ func (p *Presence) audience(topic string, now time.Time) *audience {
 	return a
 }
 
-// touch schedules the pending changes of an audience.
+// touch follows each change of an audience. It schedules what the watchers are to be told.
 func (p *Presence) touch(a *audience) {
+	p.charge(a)
 	if a.schedule(time.Now()); !a.due.IsZero() {
 		p.touched[a] = struct{}{}
 		p.signal()

@@ -78,9 +78,6 @@ func (p *Presence) follow(now time.Time) {
 		if _, ok := seen[id]; !ok && r.reachable() {
 			p.farewell(r, now) // a new run of the node has taken its place
 		}
-		if !r.down.IsZero() && now.Sub(r.down) > keepDown {
-			delete(p.replicas, id)
-		}
 	}
 }
 

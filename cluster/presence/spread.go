@@ -178,13 +178,17 @@ func (p *Presence) others() (to []memberlist.Address) {
 // sweep removes what is no longer needed.
 func (p *Presence) sweep(now time.Time) {
 	p.self.tally.sweep(now)
-	for _, r := range p.replicas {
+	for id, r := range p.replicas {
 		r.tally.sweep(now)
+		if stopped := !r.left.IsZero(); !r.down.IsZero() && (stopped || now.Sub(r.down) > keepDown) {
+			delete(p.replicas, id)
+		}
 	}
 	for topic, a := range p.audiences {
 		if len(a.watchers) > 0 || now.Sub(a.idle) < keepAudience {
 			continue
 		}
+		p.remote.Add(-a.charged)
 		delete(p.audiences, topic)
 		delete(p.touched, a)
 		if p.byKey[a.key] == a {

@@ -62,6 +62,9 @@ var _ api.Rooms = presenceAPI{}
 
 func (p presenceAPI) LingeringBytes() int64 { return p.n.presence.LingeringBytes() }
 
+// RemoteBytes is found by the edge through a type assertion.
+func (p presenceAPI) RemoteBytes() int64 { return p.n.presence.RemoteBytes() }
+
 func (p presenceAPI) List(ctx context.Context, topic, after string, limit int) (protocol.PresenceList, error) {
 	if err := p.allowed(topic); err != nil {
 		return protocol.PresenceList{}, err

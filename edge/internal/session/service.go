@@ -45,7 +45,7 @@ type Hub struct {
 // NewHub returns the hub of a loop, whose worker must call Turn of the hub's fan-out.
 func (s *Service) NewHub(l *loop.Loop) *Hub {
 	if rooms, ok := s.Presence.(api.Rooms); ok {
-		l.Budget.Node.Include(rooms.LingeringBytes)
+		l.Budget.Node.Include(func() int64 { return roomBytes(rooms) })
 	}
 	return &Hub{Service: s, Fanout: fanout.New(s.Running, l, s.Source, s.Metrics), changes: presenceWriter{loop: l}, joins: joins{}}
 }
