@@ -1,13 +1,17 @@
 package edge
 
 import (
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
+	"github.com/pushd/pushd/edge/internal/edgetest"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -105,5 +109,28 @@ func TestATraceNeverMakesAnEventsHeadersTooMany(t *testing.T) {
 	s.do("POST", "/v1/topics/a/events", "x", "Pushd-Header-Big", strings.Repeat("b", room)).want(201)
 	if got := s.carried("a"); len(got) != 1 {
 		t.Errorf("got %d headers, want the one that fills the room", len(got))
+	}
+}
+
+func TestATracerLeavesPublishesOnTheLoop(t *testing.T) {
+	s, _ := newTracedSite(t)
+	w := s.newWorker(edgetest.NewLoop(t.Error).Loop).(*worker)
+	if w.Shortcut(httptest.NewRequest("POST", "/v1/topics/a/events", strings.NewReader("x"))) == nil {
+		t.Error("got no shortcut for a small publish")
+	}
+}
+
+func TestEachOfSeveralIdenticalPublishesHasItsOwnSpan(t *testing.T) {
+	s, spans := newTracedSite(t)
+	conn := s.raw()
+	for i := range 4 {
+		conn.ask("POST /v1/topics/a/events HTTP/1.1\r\nHost: x\r\nTraceparent: "+callers+"\r\nContent-Length: 1\r\n\r\nx", 201)
+		span := wantSpan(t, spans)
+		if got := s.carried("a")["traceparent"]; got != textOf(span) {
+			t.Errorf("event %d carries %q, want %q", i+1, got, textOf(span))
+		}
+		if want := attribute.String("messaging.operation.name", "publish"); !slices.Contains(span.Attributes(), want) {
+			t.Errorf("got the attributes %v, want %v among them", span.Attributes(), want)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package webhook
 import (
 	"context"
 	"net/http"
+	"strconv"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -39,6 +40,7 @@ func endSpan(span trace.Span, j job, record *broker.Record, r *result) {
 	}
 	span.SetAttributes(
 		attribute.String("messaging.system", "pushd"),
+		attribute.String("messaging.operation.name", "deliver"),
 		attribute.String("messaging.operation.type", "process"),
 		attribute.String("messaging.destination.subscription.name", j.to.hook.ID),
 		attribute.String("messaging.destination.name", record.Topic),
@@ -51,6 +53,20 @@ func endSpan(span trace.Span, j job, record *broker.Record, r *result) {
 		span.SetAttributes(attribute.Int("http.response.status_code", r.status))
 	}
 	if r.verdict != delivered {
+		span.SetAttributes(attribute.String("error.type", errorType(r)))
 		span.SetStatus(codes.Error, r.reason)
 	}
+}
+
+// errorType classifies a failed attempt. Unlike its reason, the result has few values.
+func errorType(r *result) string {
+	switch {
+	case r.status != 0:
+		return strconv.Itoa(r.status)
+	case r.blocked:
+		return "address_not_allowed"
+	case r.verdict == canceled:
+		return "canceled"
+	}
+	return "no_response"
 }

@@ -61,6 +61,10 @@ func TestEachAttemptIsASpanBelowThePublish(t *testing.T) {
 			if id.AsString() != w.ID || attempt.AsInt64() != int64(i+1) || status.AsInt64() != []int64{503, 204}[i] {
 				t.Errorf("attempt %d: got %v", i+1, span.Attributes())
 			}
+			operation, _ := about.Value("messaging.operation.name")
+			if kind, _ := about.Value("error.type"); kind.AsString() != []string{"503", ""}[i] || operation.AsString() != "deliver" {
+				t.Errorf("attempt %d: got the operation %q and the error type %q", i+1, operation.AsString(), kind.AsString())
+			}
 			if failed := span.Status().Code == codes.Error; failed != (i == 0) {
 				t.Errorf("attempt %d: got status %v", i+1, span.Status())
 			}

@@ -42,6 +42,19 @@ func (a *Publishing) startPublish(r *http.Request) (context.Context, publishSpan
 	return ctx, p
 }
 
+// Trace starts the span of a request that publishes one event without the handler. It returns
+// the function that ends the span, or nil if there is nothing to record.
+func (a *Publishing) Trace(r *http.Request, e *protocol.Event) (end func(*broker.Result)) {
+	_, p := a.startPublish(r)
+	if p.span == nil || !p.span.IsRecording() {
+		return nil
+	}
+	e.Headers = slices.Clone(e.Headers) // requests with the same head share them
+	p.carry(e)
+	topic := e.Topic
+	return func(result *broker.Result) { p.end(topic, result) }
+}
+
 // carry stores the span's traceparent with an event, so that deliveries belong to the
 // same trace. It keeps a traceparent that the publisher has set for the event.
 func (p publishSpan) carry(e *protocol.Event) {
@@ -75,7 +88,7 @@ func (p publishSpan) end(topic string, r *broker.Result) {
 	if !p.span.IsRecording() {
 		return
 	}
-	p.span.SetAttributes(attribute.String("messaging.system", "pushd"), attribute.String("messaging.operation.type", "send"), attribute.String("messaging.destination.name", topic))
+	p.describe(attribute.String("messaging.destination.name", topic))
 	if r.Err != nil {
 		p.fail(r.Err)
 		return
@@ -96,7 +109,7 @@ func (p publishSpan) endBatch(results []broker.Result) {
 	if !p.span.IsRecording() {
 		return
 	}
-	p.span.SetAttributes(attribute.String("messaging.system", "pushd"), attribute.String("messaging.operation.type", "send"), attribute.Int("messaging.batch.message_count", len(results)))
+	p.describe(attribute.Int("messaging.batch.message_count", len(results)))
 	failed := 0
 	for i := range results {
 		if err := results[i].Err; err != nil {
@@ -105,6 +118,16 @@ func (p publishSpan) endBatch(results []broker.Result) {
 		}
 	}
 	p.span.SetAttributes(attribute.Int("pushd.failed", failed))
+}
+
+// describe sets the attributes of every publish, and the one that says what was published.
+func (p publishSpan) describe(what attribute.KeyValue) {
+	p.span.SetAttributes(
+		attribute.String("messaging.system", "pushd"),
+		attribute.String("messaging.operation.name", "publish"),
+		attribute.String("messaging.operation.type", "send"),
+		what,
+	)
 }
 
 func (p publishSpan) fail(err error) {

@@ -38,7 +38,7 @@ type Publisher struct {
 // Parse parses a POST to a topic's events. ok is false if the request needs the handler.
 func (b *Publisher) Parse(r *http.Request) (e Event, ok bool) {
 	topic, h := r.PathValue("topic"), r.Header
-	if topic == "" || b.Hub.Publishing.Tracer != nil || protocol.CheckTopic(topic) != nil || strings.HasPrefix(api.MediaOf(h.Get("Content-Type")), "application/cloudevents") {
+	if topic == "" || protocol.CheckTopic(topic) != nil || strings.HasPrefix(api.MediaOf(h.Get("Content-Type")), "application/cloudevents") {
 		return e, false
 	}
 	p, err := b.Hub.Publishing.ParsePublish(r, topic)
@@ -58,7 +58,11 @@ func (b *Publisher) Publish(c *httpconn.Conn, who *auth.Principal, e *Event, bod
 		return false
 	}
 	c.Defer() // the broker has its own time limit
+	endSpan := b.Hub.Publishing.Trace(e.request, &p.Event)
 	b.outbox.Add(p, func(result *broker.Result) {
+		if endSpan != nil {
+			endSpan(result)
+		}
 		if c.Active() {
 			b.Loop.Guard(c.Raw().ID(), func() { b.respond(c, e, result) })
 		}
