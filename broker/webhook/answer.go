@@ -83,6 +83,9 @@ func interpretAnswer(status int, h http.Header, now time.Time) (r result) {
 
 // parseRetryAfter reads seconds or a date (RFC 9110 §10.2.3), and rounds fractions up. It returns 0 for anything else.
 func parseRetryAfter(s string, now time.Time) time.Duration {
+	if s == "" { // as in most responses; each of some fifty date layouts would allocate an error
+		return 0
+	}
 	if seconds, err := strconv.ParseFloat(s, 64); err == nil && strings.Trim(s, "0123456789.") == "" {
 		return time.Duration(min(math.Ceil(seconds), maxRetryAfter.Seconds())) * time.Second
 	}

@@ -24,6 +24,7 @@ type expirer struct {
 	running  bool
 	began    time.Time // of the leadership
 	next     time.Time // of the next pass
+	lull     time.Time // until when no pass is needed for held events
 	warned   time.Time // when a failure was last logged; belongs to the running pass
 	queued   usage     // lengths of the readers' removed lists
 }
@@ -51,15 +52,34 @@ func (x *expirer) startIfDue(now time.Time) {
 	}
 	x.lead.lapse(x.d.now())
 	x.lead.measure(now)
-	if x.running || now.Before(x.next) {
+	if x.running || now.Before(x.next) || now.Before(x.lull) && !x.hasRemovals() {
 		return
 	}
-	x.next = now.Add(expiryPeriod)
+	x.next, x.lull = now.Add(expiryPeriod), time.Time{}
 	x.releaseUnpassed()
 	if tasks := x.plan(); len(tasks) > 0 {
 		x.running = true
 		x.d.spawn(func() { x.run(tasks) })
+	} else if x.canWait() {
+		x.lull = now.Add(min(time.Duration(len(x.lead.active))*lullPerReader, maxLull))
 	}
+}
+
+// hasRemovals reports whether removed events await their dead letters. d.mu is held.
+func (x *expirer) hasRemovals() bool {
+	x.noteRemovals()
+	return x.queued.total > 0
+}
+
+// canWait reports whether a late pass loses nothing, because the partition holds all unfinished events. It does not
+// hold those of a replay. d.mu is held.
+func (x *expirer) canWait() bool {
+	for n := range x.lead.active {
+		if n.until != 0 && n.redelivery == nil {
+			return false
+		}
+	}
+	return x.lead.trims && !x.lead.relieving
 }
 
 // plan lists the readers that may have events to dead-letter, and starts the filtering and relief of those with open

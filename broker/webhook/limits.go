@@ -64,6 +64,9 @@ const (
 	disableAfter    = 5 * 24 * time.Hour // of nothing but failures
 	blockedDisable  = time.Hour          // of nothing but addresses that are not allowed
 
+	lullPerReader = time.Millisecond // after a check for expiring events that found none, for each reader that it visited,
+	maxLull       = time.Second      // and at most this
+
 	expiryPeriod   = 100 * time.Millisecond // between checks for expiring events
 	marginShare    = 4                      // the expiry margin is at most this fraction of the topic's max_age
 	maxMargin      = time.Minute            // and at most this

@@ -218,6 +218,7 @@ func (d *Dispatcher) startReader(l *leadership, e *endpoint, c consumer.Consumer
 		e.failing = c.State.Failing
 	}
 	l.readers[c.ID], l.active[n] = n, true
+	l.expirer.lull = time.Time{} // it may be a replay
 	e.readers = append(e.readers, n)
 	e.quota.invalidate()
 	for _, g := range c.State.Gaps { // the previous leader may not have stored their events
