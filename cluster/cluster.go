@@ -80,6 +80,7 @@ type Cluster struct {
 
 	payload atomic.Pointer[Payload] // nil: nothing else is gossiped
 	spoken  uint8                   // see spokenBefore
+	saved   map[string]knownNode    // the content of Options.KnownPath; belongs to workEvents
 
 	mu         sync.Mutex // guards what follows
 	self       Node
@@ -137,6 +138,7 @@ func newCluster(o Options, stop context.CancelFunc) *Cluster {
 	c.self.Protocols.Min = max(c.self.Protocols.Min, o.ProtocolFloor)
 	c.self.bootstraps = o.Bootstrap && o.ClusterID == ""
 	c.options.host, c.seeds = cmp.Or(o.host, systemNetwork()), newJoinList(c)
+	c.saved = maps.Clone(c.known)
 	c.spoken = c.spokenBefore()
 	c.self.Protocols.Speaks = c.spoken
 	c.self.settled = len(o.Seeds) == 0 && len(c.known) == 0 && o.ClusterID != "" // a founder is nobody's newcomer

@@ -186,6 +186,18 @@ func (c *Cluster) Forget(id string) {
 	}
 }
 
+// ForgetUnseen drops the addresses that this node knows only from before its start, except
+// those of members. isMember must not call the cluster.
+func (c *Cluster) ForgetUnseen(isMember func(id string) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id := range c.known {
+		if _, seen := c.nodes[id]; !seen && !isMember(id) {
+			delete(c.known, id)
+		}
+	}
+}
+
 // nameIsFree refuses a node whose name another one, alive or dead, had first.
 func (c *Cluster) nameIsFree(n Node) error {
 	c.mu.Lock()

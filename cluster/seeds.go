@@ -72,7 +72,6 @@ func saveKnown(path string, known map[string]knownNode) error {
 // remember stores the addresses of the other nodes for the next start.
 func (c *Cluster) remember() {
 	c.mu.Lock()
-	before := maps.Clone(c.known)
 	for id, n := range c.nodes {
 		if _, ok := c.known[id]; ok || len(c.known) < maxKnown {
 			c.known[id] = knownNode{n.GossipAddr, n.Name, n.Protocols.Max}
@@ -80,9 +79,10 @@ func (c *Cluster) remember() {
 	}
 	known := maps.Clone(c.known)
 	c.mu.Unlock()
-	if c.options.KnownPath == "" || maps.Equal(before, known) {
+	if c.options.KnownPath == "" || maps.Equal(c.saved, known) {
 		return
 	}
+	c.saved = known
 	if err := saveKnown(c.options.KnownPath, known); err != nil {
 		c.log.Warn("members' addresses could not be saved", "path", c.options.KnownPath, "err", err)
 	}

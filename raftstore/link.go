@@ -17,6 +17,7 @@ type link struct {
 	node    string
 	purpose purpose
 	beat    instant // when a heartbeat was sent last
+	used    instant // when it was looked up last
 
 	mu      sync.Mutex // guards what follows
 	session *session

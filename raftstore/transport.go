@@ -55,6 +55,7 @@ func newMux(o Options, w *wal.Log, d *disk.Space) *mux {
 	m.notices, m.beats = newNotices(m), newBeats(o.HeartbeatTimeout, m.showLife)
 	m.spawn(m.accept)
 	m.spawn(m.notices.run)
+	m.spawn(m.forgetLinks)
 	return m
 }
 
@@ -110,6 +111,7 @@ func (m *mux) link(node string, p purpose) *link {
 		l = &link{mux: m, node: node, purpose: p}
 		m.links[key] = l
 	}
+	l.used.note()
 	return l
 }
 

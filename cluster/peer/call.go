@@ -132,7 +132,14 @@ func (l *Link) startCaller(nodeID string, conn net.Conn, version uint8) {
 	c := &caller{conn: conn, writer: newWriter(conn, version), log: l.log.With("node", nodeID), done: make(chan struct{}), calls: map[uint64]chan answer{}}
 	c.writer.progress = c.lives
 	l.callers[nodeID] = c
-	l.wg.Go(c.read)
+	l.wg.Go(func() {
+		c.read()
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.callers[nodeID] == c { // the node may never be called again
+			delete(l.callers, nodeID)
+		}
+	})
 	l.wg.Go(func() { l.watch(nodeID, c) })
 	l.wg.Go(func() { c.writer.run(c.done) })
 }

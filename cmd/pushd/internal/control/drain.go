@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -48,6 +49,13 @@ func (d *drainers) has(node cluster.Node) bool {
 	defer d.mu.Unlock()
 	started, ok := d.started[node.ID]
 	return ok && started.Equal(node.Started)
+}
+
+// keepOnly forgets the nodes that are no longer members.
+func (d *drainers) keepOnly(isMember func(id string) bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.started, func(id string, _ time.Time) bool { return !isMember(id) })
 }
 
 // BeginDrain makes the node only give away what it leads, and tells gossip.

@@ -36,7 +36,7 @@ func (n *Controller) removed() error {
 	return nil
 }
 
-// forgetRemoved frees the names of removed nodes and of forgotten edge nodes.
+// forgetRemoved frees the names and addresses of removed nodes and of forgotten edge nodes.
 func (n *Controller) forgetRemoved(current *catalog.Catalog) {
 	for _, id := range current.Removed {
 		n.gossip.Forget(id)
@@ -45,5 +45,14 @@ func (n *Controller) forgetRemoved(current *catalog.Catalog) {
 		if _, registered := current.Nodes[peer.ID]; !registered && n.catalog.CaughtUp() && peer.Role == placement.RoleEdge {
 			n.gossip.Forget(peer.ID) // which does nothing to one that lives
 		}
+	}
+	if n.catalog.CaughtUp() {
+		current = n.catalog.Current() // the argument may be from before that
+		registered := func(id string) bool {
+			_, ok := current.Nodes[id]
+			return ok
+		}
+		n.gossip.ForgetUnseen(registered)
+		n.draining.keepOnly(registered)
 	}
 }

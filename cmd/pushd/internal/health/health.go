@@ -42,6 +42,7 @@ func Of(s *protocol.ClusterStatus) *Report { return After(s, 0) }
 // After judges a status whose elections, if any, have lasted for a duration. If the status has a verdict, that stands, and
 // only the figures are computed here.
 func After(s *protocol.ClusterStatus, waited time.Duration) *Report {
+	s = withoutStoppedEdges(s)
 	h := &Report{Problems: append([]string{}, s.Problems...), Warnings: warningsOf(s), SplitProgress: s.SplitProgress, Nodes: len(s.Nodes), Partitions: len(s.Partitions)}
 	full, crowded, room, up := 0, 0, 0, map[string]bool{}
 	for _, n := range s.Nodes {
