@@ -30,7 +30,7 @@ type Options struct {
 	// Dial opens connections, as in [net/http.Transport]. nil means TCP with keep-alive probes.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	Timeout        time.Duration // longest wait for an answer before the next server is asked; 0 means 3 s. It grows while no server answers
+	Timeout        time.Duration // longest silence in a request before the next server is asked; 0 means 3 s. It grows while no server answers
 	PingInterval   time.Duration // longest silence before a connection is checked; 0 means 15 s
 	MaxWait        time.Duration // how long a publish is tried; 0 means 30 s
 	ConnectTimeout time.Duration // gives up if no server has ever answered for so long; 0 means to go on trying

@@ -5,6 +5,7 @@ import logging
 import queue
 import socket
 import threading
+import time
 import unittest
 from concurrent.futures import Future
 from contextlib import suppress
@@ -88,7 +89,12 @@ class Handler(BaseHTTPRequestHandler):
         for name, value in {"Content-Length": len(body), **(headers[0] if headers else {})}.items():
             self.send_header(name, value)
         self.end_headers()
-        self.wfile.write(body)
+        if not self.server.node.seconds_per_byte:
+            self.wfile.write(body)
+            return
+        for byte in body:
+            self.wfile.write(bytes([byte]))
+            time.sleep(self.server.node.seconds_per_byte)
 
     do_GET = do_DELETE = do_CONNECT = do_POST
 
@@ -102,6 +108,7 @@ class FakeNode:
     def __init__(self, scripts):
         self.scripts = {action: list(script) for action, script in scripts.items()}
         self.seen = []
+        self.seconds_per_byte = 0.0
         self.arrivals = {action: queue.Queue() for action in scripts}
         self.lock = threading.Lock()
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)

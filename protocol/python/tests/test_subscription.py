@@ -25,6 +25,12 @@ class Subscriptions(Case):
         cursors = [subscription.cursor] + [next(subscription) and subscription.cursor for _ in range(2)]
         self.assertEqual(cursors, ["C0", "C1", "P"])
 
+    def test_a_page_may_take_longer_to_download_than_the_timeout(self) -> None:
+        self.patch("pushd._cluster.RESPONSE_TIMEOUT", 2)
+        node = self.node(page("P", 1, ended=True))
+        node.seconds_per_byte = 0.02  # 3 s in all
+        self.assertEqual((offsets(pushd.Client(node.url).subscribe("a")), len(node.seen)), ([1], 1))
+
     def test_it_resumes_after_any_outage(self):
         self.record_pauses()
         outage = [DROP, DROP, (404, b"no backend"), (302, b""), (200, b""), problem(503, "shutting_down")]
