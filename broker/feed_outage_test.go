@@ -90,7 +90,7 @@ func TestAnOutageCostsNoReadPerSubscriber(t *testing.T) {
 			a.link.refusal.Store(&refusal)
 			time.Sleep(10 * time.Second)
 			a.link.refusal.Store(nil)
-			a.wantReads(name, 50)
+			a.wantReads(name, 200) // the trial reads of the feeds
 		})
 	}
 }

@@ -20,5 +20,6 @@ const (
 	SilenceLimit    = 2 * time.Second        // without a report, after which the source is given up
 	LeaderBackoff   = 5 * time.Second        // for which a feed stays away from a leader that was silent
 	maxFailedRounds = 3                      // rounds without any source, after which readers ask a replica themselves, if one serves reads
+	outagePause     = 10 * time.Second       // between requests for a stream while no replica serves reads
 	retryPause      = 20 * time.Millisecond  // after a stream has ended
 )

@@ -39,19 +39,32 @@ func (f *Feed) keepStream(ctx context.Context) {
 		} else {
 			clear(silent)
 			wait = min(2*wait, Tick)
-			// The first check comes a round early, so that a replica that has just returned is asked for a stream first.
-			switch failed++; {
-			case failed < maxFailedRounds:
-			case f.set.Readable != nil && !f.set.Readable(ctx, f.partition):
-				failed = 0 // readers would fare no better, so they keep waiting here
-			case failed > maxFailedRounds:
+			if failed++; f.waitOutOutage(ctx) {
+				failed, wait = 0, retryPause // readers would have fared no better, so they keep waiting here
+			} else if failed > maxFailedRounds {
 				f.disconnect()
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
+		pause(ctx, wait)
+	}
+}
+
+// waitOutOutage waits while no replica serves reads, and reports whether that was so. A trial read is small, whereas a
+// request for a stream lists every topic.
+func (f *Feed) waitOutOutage(ctx context.Context) (waited bool) {
+	ctx, cancel := context.WithTimeout(ctx, outagePause)
+	defer cancel()
+	for wait := retryPause; f.set.Readable != nil && ctx.Err() == nil && !f.set.Readable(ctx, f.partition); wait = min(2*wait, Beat) {
+		waited = true
+		pause(ctx, wait)
+	}
+	return waited
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
 	}
 }
 

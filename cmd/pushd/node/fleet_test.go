@@ -142,7 +142,7 @@ func (f *fleet) callsWhileWaiting() int {
 		received.Wait()
 	})[f.name(crowded)].calls[internode.Read]
 	f.Logf("a waiting edge node: %+v; %d reads for %d subscribers after the outage", waiting, reads, subscribers)
-	if reads > subscribers/10 {
+	if reads > subscribers/2 {
 		f.Errorf("got %d reads for %d subscribers after an outage, want none per subscriber", reads, subscribers)
 	}
 	return sumOf(waiting.calls)
