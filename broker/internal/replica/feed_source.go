@@ -16,7 +16,7 @@ type feedSource struct {
 	id        uint64
 	partition *Replica
 	modulus   uint16        // see [feed.Request]
-	ready     chan struct{} // capacity 1: something was applied, or the selectors have changed
+	ready     chan struct{} // capacity 1: an event may match, or the selectors have changed
 	begun     bool          // position is valid; otherwise the stream begins at the end of the log
 
 	// These belong to the goroutine that sends.
@@ -26,7 +26,8 @@ type feedSource struct {
 	mu        sync.Mutex // guards what follows; taken after the partition's
 	position  uint64     // everything up to here was sent, or was not asked for
 	selectors feed.Selectors[struct{}]
-	unknown   []string // selectors that the feed expects an answer about, in the order they came
+	filter    feedFilter // of selectors
+	unknown   []string   // selectors that the feed expects an answer about, in the order they came
 }
 
 // OpenFeed registers a source for a request. The caller must close it.
@@ -79,16 +80,56 @@ func (src *feedSource) change(remove, add []string) error {
 	for _, text := range add {
 		src.selectors.Put(text, struct{}{})
 	}
+	if len(add) > src.filter.room {
+		src.filter = newFeedFilter(src.selectors.All)
+	} else {
+		for _, text := range add {
+			src.filter.add(text)
+		}
+	}
 	src.unknown = append(src.unknown, add...)
 	return nil
 }
 
 // follows reports whether a topic is to be sent. src.mu is held.
 func (src *feedSource) follows(topic string) bool {
+	if !src.filter.mayMatch(topic) {
+		return false
+	}
 	for range src.selectors.Matching(topic) {
 		return true
 	}
 	return false
+}
+
+// wakeSources signals the sources that may have something to send.
+func (p *Replica) wakeSources(sources []*feedSource) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	for _, src := range sources {
+		if !src.passOthers() {
+			src.signal()
+		}
+	}
+}
+
+// passOthers moves the source past a few events that it does not follow, which is cheaper than waking it. It reports
+// whether none is left. The apply goroutine calls it with p.mu held, so it does not wait for a busy source.
+func (src *feedSource) passOthers() (done bool) {
+	if !src.mu.TryLock() {
+		return false
+	}
+	defer src.mu.Unlock()
+	p := src.partition
+	if src.position+feedPass < p.position {
+		return false
+	}
+	for ; src.position < p.position; src.position++ {
+		if r := p.tail.at(src.position + 1); r == nil || src.filter.mayMatch(r.Topic) {
+			return false
+		}
+	}
+	return p.Shard().Modulus == src.modulus
 }
 
 // next returns the next frame, and whether there may be more.

@@ -38,5 +38,6 @@ const (
 
 	maxFeedSources = 1024      // streams from one replica
 	feedScan       = 4096      // positions that a stream looks at under one lock
+	feedPass       = 32        // events that Apply looks at for a stream; with more, it wakes the stream
 	feedFrameBytes = 256 << 10 // of one frame
 )

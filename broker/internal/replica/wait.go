@@ -55,8 +55,8 @@ func (p *Replica) wake() {
 	clear(w.reached)
 	clear(w.topics)
 	w.reached, w.topics = w.reached[:0], w.topics[:0]
-	for _, src := range w.sources {
-		src.signal()
+	if len(w.sources) > 0 {
+		p.wakeSources(w.sources)
 	}
 }
 
