@@ -117,6 +117,8 @@ type Broker struct {
 	feeds   *feed.Set
 	leaders *leaders.Set
 
+	openingFeed chan struct{} // capacity 1: full while a stream prepares its first frame
+
 	mu         sync.Mutex // guards what follows
 	partitions map[uint16]*replica.Replica
 	queues     map[uint16]*queue
@@ -167,6 +169,7 @@ func newBroker(o Options) *Broker {
 	b.leaders = newLeaders(b)
 	b.feeds = newFeeds(b) // they use b.leaders
 	b.repairs = newRepairs(b)
+	b.openingFeed = make(chan struct{}, 1)
 	b.hub = subscriber.New(subscriber.Node{
 		Running: b.running, Go: b.spawn, Now: o.Now, Log: o.Log, Has: b.options.has, Catalog: b.catalog.Load, View: o.Catalog, Salt: b.salt.Load,
 		Leaders: b.leaders, Feeds: b.feeds, Repairs: b.repairs, Local: b.local, Leads: func(id uint16) bool { return b.batcherOf(id) != nil },

@@ -9,12 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker/feed"
 	"github.com/pushd/pushd/broker/internal/subscriber"
 )
 
 // outageLink counts reads, and can refuse them and all streams.
 type outageLink struct {
-	*playLink
+	Peers
 	reads   atomic.Int64
 	refusal atomic.Pointer[error]
 }
@@ -26,11 +27,11 @@ func (k *outageLink) Call(ctx context.Context, node string, method uint8, req []
 			return nil, *err
 		}
 	}
-	return k.playLink.Call(ctx, node, method, req)
+	return k.Peers.Call(ctx, node, method, req)
 }
 
 func (k *outageLink) Stream(ctx context.Context, node string, method uint8, req []byte, recv func([]byte) error) error {
-	return k.playLink.Stream(ctx, node, method, req, func(frame []byte) error {
+	return k.Peers.Stream(ctx, node, method, req, func(frame []byte) error {
 		if err := k.refusal.Load(); err != nil {
 			return *err
 		}
@@ -38,30 +39,30 @@ func (k *outageLink) Stream(ctx context.Context, node string, method uint8, req 
 	})
 }
 
-const audienceSize = 1000
-
 // audience is subscribers on the edge node, with a topic each.
 type audience struct {
 	*play
 	link    *outageLink
+	missed  atomic.Int64
+	size    int
 	waiting sync.WaitGroup
 }
 
 func newAudience(p *play) *audience {
-	a := &audience{play: p, link: &outageLink{playLink: p.link}}
+	a := &audience{play: p, size: 1000, link: &outageLink{Peers: p.link}}
 	p.edge.options.Peers = a.link
 	return a
 }
 
 // subscribe has each subscriber wait for one event.
 func (a *audience) subscribe() {
-	for i := range audienceSize {
+	for i := range a.size {
 		s := a.fixture().subscribe("latest", fmt.Sprint("user.", i))
 		a.waiting.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
-			if b, err := s.Next(ctx, 1); len(b.Items) != 1 || b.Items[0].Event == nil {
-				a.t.Errorf("subscriber %d: got %+v, %v, want its event", i, b.Items, err)
+			if b, _ := s.Next(ctx, 1); len(b.Items) != 1 || b.Items[0].Event == nil {
+				a.missed.Add(1)
 			}
 		})
 	}
@@ -74,12 +75,14 @@ func (a *audience) wantReads(what string, most int64) {
 	a.t.Helper()
 	time.Sleep(3 * time.Second)
 	if got := a.link.reads.Load(); got > most {
-		a.t.Errorf("%s: got %d reads for %d subscribers, want at most %d", what, got, audienceSize, most)
+		a.t.Errorf("%s: got %d reads for %d subscribers, want at most %d", what, got, a.size, most)
 	}
-	for i := range audienceSize {
+	for i := range a.size {
 		a.say(fmt.Sprint("user.", i), "x")
 	}
-	a.waiting.Wait()
+	if a.waiting.Wait(); a.missed.Load() > 0 {
+		a.t.Errorf("%s: %d subscribers got no event", what, a.missed.Load())
+	}
 }
 
 func TestAnOutageCostsNoReadPerSubscriber(t *testing.T) {
@@ -103,7 +106,7 @@ func TestSubscribersThatArriveInAnOutageRetryAtABoundedRate(t *testing.T) {
 		a.subscribe()
 		time.Sleep(2 * time.Second)
 		a.link.refusal.Store(nil)
-		a.wantReads("an outage of 2 s", 3*perSecond+audienceSize)
+		a.wantReads("an outage of 2 s", 3*perSecond+int64(a.size))
 	})
 }
 
@@ -126,5 +129,47 @@ func TestAStreamThatSkipsEventsCostsNoReadPerSubscriber(t *testing.T) {
 			t.Errorf("got all %d events over the stream, want some skipped", got)
 		}
 		a.wantReads("a skip", 5)
+	})
+}
+
+// busyLink has sources that take longer than [feed.SilenceLimit] to open a stream.
+type busyLink struct{ *playLink }
+
+func (k busyLink) Stream(ctx context.Context, node string, method uint8, req []byte, recv func([]byte) error) error {
+	if !Pause(ctx, feed.SilenceLimit+feed.Check/2) {
+		return ctx.Err()
+	}
+	return k.playLink.Stream(ctx, node, method, req, recv)
+}
+
+func TestALargeFeedWaitsLongerForABusySource(t *testing.T) {
+	quiet(t, func(p *play) {
+		a := newAudience(p)
+		a.link.Peers, a.size = busyLink{p.link}, 1200 // enough topics in each partition for one more check
+		a.subscribe()
+		time.Sleep(30 * time.Second)
+		a.wantReads("a busy source", 10)
+	})
+}
+
+func TestANodeThatReadsNoFrameDoesNotKeepOthersFromOpeningStreams(t *testing.T) {
+	quiet(t, func(p *play) {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		var wg sync.WaitGroup
+		var opened atomic.Int32
+		for range 3 {
+			wg.Go(func() {
+				_ = p.nodes[0].broker.serveFeed(ctx, new(feed.Request).Append(nil), func([]byte) error {
+					opened.Add(1)
+					<-ctx.Done()
+					return ctx.Err()
+				})
+			})
+		}
+		if time.Sleep(time.Millisecond); opened.Load() != 3 {
+			p.t.Errorf("got %d streams, want 3", opened.Load())
+		}
+		wg.Wait()
 	})
 }

@@ -2,9 +2,11 @@ package broker
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/pushd/pushd/broker/feed"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/protocol"
 )
@@ -20,7 +22,27 @@ func (b *Broker) serveFeed(ctx context.Context, req []byte, send func([]byte) er
 	if p == nil {
 		return subscriber.NoReplicaError(q.Partition)
 	}
-	src, err := p.OpenFeed(&q)
+	if leader := b.betterSource(&q); leader != "" {
+		return send((&feed.Frame{Leader: leader}).Append(nil))
+	}
+	// After a failover, all edge nodes list all their topics at once. Side by side, those requests would starve Raft,
+	// and all time out together.
+	select {
+	case b.openingFeed <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	opened := sync.OnceFunc(func() { <-b.openingFeed })
+	defer opened()
+	return b.streamFeed(ctx, p, &q, func(frame []byte) error {
+		opened() // before the write, which a slow node can block
+		return send(frame)
+	})
+}
+
+// streamFeed opens a source and sends its frames.
+func (b *Broker) streamFeed(ctx context.Context, p *replica.Replica, q *feed.Request, send func([]byte) error) error {
+	src, err := p.OpenFeed(q)
 	if err != nil {
 		return err
 	}
@@ -30,7 +52,7 @@ func (b *Broker) serveFeed(ctx context.Context, req []byte, send func([]byte) er
 	var room []byte
 	for check := true; ; {
 		if check {
-			if leader := b.betterSource(&q); leader != "" {
+			if leader := b.betterSource(q); leader != "" {
 				return send((&feed.Frame{Leader: leader}).Append(nil))
 			}
 			if b.local(q.Partition) != p {

@@ -126,19 +126,20 @@ func (f *Feed) try(ctx context.Context, node string, anyNode bool, silent map[st
 // follow receives frames until the stream ends or another node is the better source. Why it ended does not matter: the
 // next attempt finds out.
 func (st *stream) follow(ctx context.Context) {
+	q := st.feed.request(st.id, st.anyNode)
+	patience := SilenceLimit + (time.Duration(len(q.Selectors)) * waitPerSelector).Truncate(Check)
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() {
 		defer cancel()
-		st.watch(ctx)
+		st.watch(ctx, patience)
 	})
 	wg.Go(func() {
 		defer cancel()
 		st.sendChanges(ctx)
 	})
-	q := st.feed.request(st.id, st.anyNode)
 	_ = st.feed.set.Sources.Stream(ctx, st.node, q.Append(nil), st.receive)
 }
 
@@ -176,8 +177,9 @@ func (st *stream) receive(frame []byte) error {
 	return nil
 }
 
-// watch returns when the stream should end.
-func (st *stream) watch(ctx context.Context) {
+// watch returns when the stream should end. patience is for the first frame: to repeat a large request would only add
+// to the load of a busy source.
+func (st *stream) watch(ctx context.Context, patience time.Duration) {
 	check := time.NewTicker(Check)
 	defer check.Stop()
 	began, leaders, partition := time.Now(), st.feed.set.Leaders, st.feed.partition
@@ -190,7 +192,7 @@ func (st *stream) watch(ctx context.Context) {
 		}
 		switch {
 		case st.heard.Load() == nil:
-			if time.Since(began) >= SilenceLimit {
+			if waited := time.Since(began); waited >= patience || waited >= SilenceLimit && st.isSuperseded(ctx, before) {
 				return
 			}
 		case st.isSilent(ctx):
@@ -204,6 +206,12 @@ func (st *stream) watch(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// isSuperseded reports whether a node other than the source has become the leader since the request.
+func (st *stream) isSuperseded(ctx context.Context, before string) bool {
+	leader, known := st.feed.set.Leaders.AskLeader(ctx, st.feed.partition, st.node)
+	return known && leader != st.node && leader != before
 }
 
 // silence returns for how long the source has sent nothing, after its first frame.
