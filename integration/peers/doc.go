@@ -9,7 +9,7 @@
 //
 //	PUSHD_BASELINE=/path/to/pushd make compare
 //
-// To hold many WebSockets on storage and edge nodes, and kill an edge:
+// To hold many WebSockets on storage and edge nodes, kill an edge, and measure what an outage and 50 edge nodes cost:
 //
 //	make fleet PUSHD_SOCKETS=100000
 //
@@ -43,6 +43,8 @@
 // event; JetStream's default syncs every two minutes, and with sync_interval always
 // before each answer. pushd also remembers the events' ids; JetStream is given none,
 // which is its cheaper way. The clusters that are not measured at the moment idle.
+//
+// Path adds two nodes that store nothing. A crowd publishes on one and subscribes on the other.
 //
 // The four benchmarks Consumers* compare workers with those of a JetStream pull consumer
 // of three replicas. Both wait until their acknowledgements are confirmed.

@@ -25,6 +25,7 @@ type jetStreamNode struct {
 	Client, Cluster string // addresses
 	Routes          []string
 	SyncAlways      bool
+	WebSockets      string // address of a server that stores nothing; "" means one that stores
 }
 
 // serveJetStream runs one server until its standard input ends, which it does
@@ -38,6 +39,10 @@ func serveJetStream(config string) int {
 	o := &natsserver.Options{ServerName: c.Name, JetStream: true, StoreDir: c.Dir, NoSigs: true, NoLog: true, SyncAlways: c.SyncAlways}
 	o.LameDuckDuration, o.LameDuckGracePeriod = time.Second, 100*time.Millisecond // clients are not what a planned stop is measured by
 	o.Host, o.Port = hostPort(c.Client)
+	if c.WebSockets != "" {
+		o.JetStream, o.PingInterval, o.Websocket.NoTLS = false, time.Hour, true
+		o.Websocket.Host, o.Websocket.Port = hostPort(c.WebSockets)
+	}
 	o.Cluster.Name = "peers"
 	o.Cluster.Host, o.Cluster.Port = hostPort(c.Cluster)
 	for _, r := range c.Routes {
@@ -65,6 +70,13 @@ func hostPort(addr string) (string, int) {
 	return host, n
 }
 
+func (n jetStreamNode) start(b *testing.B) *process {
+	b.Helper()
+	config, err := json.Marshal(n)
+	must(b, err)
+	return startProcess(b, []string{jetStreamVariable + "=" + string(config)}, os.Args[0])
+}
+
 // startJetStream runs three servers with streams of three replicas on files,
 // each with its part of the topics.
 func startJetStream(b *testing.B, name string, always bool) *system {
@@ -75,14 +87,10 @@ func startJetStream(b *testing.B, name string, always bool) *system {
 		nodes[i] = jetStreamNode{Name: fmt.Sprint("n", i+1), Dir: b.TempDir(), Client: freeAddr(b), Cluster: freeAddr(b), SyncAlways: always}
 		routes = append(routes, nodes[i].Cluster)
 	}
-	s := &system{name: name}
+	s := &system{name: name, routes: routes}
 	for i := range nodes {
 		nodes[i].Routes = routes
-		config, err := json.Marshal(nodes[i])
-		if err != nil {
-			b.Fatal(err)
-		}
-		s.processes = append(s.processes, startProcess(b, []string{jetStreamVariable + "=" + string(config)}, os.Args[0]))
+		s.processes = append(s.processes, nodes[i].start(b))
 	}
 	var clients []jetstream.JetStream
 	for _, n := range nodes {

@@ -16,27 +16,33 @@ import (
 func natsCore() peer {
 	return peer{name: "NATS", start: func(b *testing.B) *server {
 		p, addrs := startChild(b, "nats")
-		return &server{
-			process: p, name: "NATS", addr: addrs.Clients,
-			open: func(kind, int, string) []byte { return upgrade("/", "") },
-			hello: func(topic int, _ string) []byte {
-				commands := fmt.Sprintf("CONNECT {\"verbose\":false}\r\nSUB %s 1\r\nPING\r\n", topicName(topic))
-				return appendFrame(nil, opText+1, []byte(commands))
-			},
-			welcome: map[kind]string{webSocket: "PONG"},
-			publish: publishing{
-				addr: addrs.Publish, open: []byte("CONNECT {\"verbose\":false}\r\nPING\r\n"), opened: "PONG", refused: "-ERR",
-				appendAll: func(dst []byte, topics []int, events [][]byte) []byte {
-					for i, e := range events {
-						dst = append(append(dst, "PUB "...), topicName(topics[i])...)
-						dst = append(strconv.AppendInt(append(dst, ' '), int64(len(e)), 10), "\r\n"...)
-						dst = append(append(dst, e...), "\r\n"...)
-					}
-					return dst
-				},
-			},
-		}
+		return natsServer(p, "NATS", addrs, topicName)
 	}}
+}
+
+// natsServer describes how to speak to nats-server. target returns the subject of a publish, and that of its reply if it
+// needs one.
+func natsServer(p *process, name string, addrs childAddrs, target func(topic int) string) *server {
+	return &server{
+		process: p, name: name, addr: addrs.Clients,
+		open: func(kind, int, string) []byte { return upgrade("/", "") },
+		hello: func(topic int, _ string) []byte {
+			commands := fmt.Sprintf("CONNECT {\"verbose\":false}\r\nSUB %s 1\r\nPING\r\n", topicName(topic))
+			return appendFrame(nil, opText+1, []byte(commands))
+		},
+		welcome: map[kind]string{webSocket: "PONG"},
+		publish: publishing{
+			addr: addrs.Publish, open: []byte("CONNECT {\"verbose\":false}\r\nSUB acks 1\r\nPING\r\n"), opened: "PONG", refused: "-ERR",
+			appendAll: func(dst []byte, topics []int, events [][]byte) []byte {
+				for i, e := range events {
+					dst = append(append(dst, "PUB "...), target(topics[i])...)
+					dst = append(strconv.AppendInt(append(dst, ' '), int64(len(e)), 10), "\r\n"...)
+					dst = append(append(dst, e...), "\r\n"...)
+				}
+				return dst
+			},
+		},
+	}
 }
 
 func serveNATS() (childAddrs, error) {

@@ -47,7 +47,7 @@ func draw(tables []written) string {
 	var body strings.Builder
 	y := 44
 	for _, t := range tables {
-		if len(t.rows) == 0 || slices.Contains([]string{"publish-cpu", "consumers-growth", overloadSection, webhookIsolationSection, fleetSection}, t.name) { // one repeats the rate, the others compare no servers
+		if len(t.rows) == 0 || slices.Contains([]string{"publish-cpu", "consumers-growth", overloadSection, webhookIsolationSection, fleetSection, fleetCostsSection, overheadSection}, t.name) { // one repeats the rate, the others compare no servers
 			continue
 		}
 		y += 10

@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +19,7 @@ type system struct {
 	name      string
 	processes []*process
 	addrs     []string // of the nodes' clients
+	routes    []string // at which further NATS servers join
 	published atomic.Int64
 
 	// publish stores an event, and returns when it is acknowledged. The clients of
@@ -28,7 +28,7 @@ type system struct {
 }
 
 // BenchmarkPublish measures replicated publishing by publishers that wait for each
-// answer, and at a steady rate.
+// answer.
 func BenchmarkPublish(b *testing.B) {
 	systems := perBuild(func(v build) *system { return &startPushd(b, v, nil).system })
 	systems = append(systems, startJetStream(b, jetStreamAlways, true), startJetStream(b, jetStreamDefault, false))
@@ -50,10 +50,6 @@ func BenchmarkPublish(b *testing.B) {
 					}
 				}
 			}
-		}
-		for _, s := range inTurn(round, systems) {
-			_, each, _ := s.measure(b, func(span time.Duration) latencies { return s.loadSteadily(b, 1000, 2000, span) })
-			cpu.add("1,000 topics, a steady 2,000 events/s", s.name, each)
 		}
 	}
 	rate.write(b)
@@ -98,30 +94,6 @@ func (s *system) load(b *testing.B, topics, inFlight int, span time.Duration) la
 		b.Fatalf("publish to %s: %v", s.name, err)
 	}
 	return slices.Concat(took...)
-}
-
-// loadSteadily publishes the events that are due about every millisecond, whether or not earlier ones are acknowledged.
-func (s *system) loadSteadily(b *testing.B, topics, perSecond int, span time.Duration) latencies {
-	b.Helper()
-	due := func(d time.Duration) int { return int(min(d, span).Seconds() * float64(perSecond)) }
-	took, failed := make(latencies, due(span)), make([]error, due(span))
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	var wg sync.WaitGroup
-	for sent, began := 0, time.Now(); sent < len(took); <-tick.C {
-		for ; sent < due(time.Since(began)); sent++ {
-			i, n, at := sent, int(s.published.Add(1)), time.Now()
-			wg.Go(func() {
-				failed[i] = s.publish(n, n%topics)
-				took[i] = time.Since(at)
-			})
-		}
-	}
-	wg.Wait()
-	if err := cmp.Or(failed...); err != nil {
-		b.Fatalf("publish to %s: %v", s.name, err)
-	}
-	return took
 }
 
 // clock is the CPU time that the nodes have used.

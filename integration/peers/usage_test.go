@@ -137,3 +137,16 @@ func (s *server) settle(b *testing.B) {
 		return nil
 	})
 }
+
+// percentOfCore returns the CPU that a process uses while f runs.
+func (p *process) percentOfCore(b *testing.B, f func()) float64 {
+	before, began := p.clock(b), time.Now()
+	f()
+	return 100 * (p.clock(b) - before).Seconds() / time.Since(began).Seconds()
+}
+
+// residentBytes is the memory of a process. Unlike proportionalBytes, it does not grow when other processes of the same
+// binary exit.
+func (p *process) residentBytes(b *testing.B) int {
+	return procBytes(b, fmt.Sprintf("/proc/%d/status", p.pid()), "VmRSS:")
+}

@@ -1,0 +1,116 @@
+package peers
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+const (
+	pathReaders = 1000
+	pathSpan    = 3 * time.Second // long enough for a p99 at the steady rate
+)
+
+// clusterRate is the steady rate of a cluster, in events per second. At a rate that fills the machine, batches grow until
+// the work fits, and the CPU per event measures only the number of cores.
+const clusterRate = 200
+
+// edgePath is three nodes that store events, one that takes publishes, and one that has the subscribers.
+type edgePath struct {
+	*system
+	server *server
+}
+
+// BenchmarkPath measures the way of an event from a publisher on one edge node to a subscriber on another.
+func BenchmarkPath(b *testing.B) {
+	paths := perBuild(func(v build) edgePath { return startPushdPath(b, v) })
+	paths = append(paths, startJetStreamPath(b, jetStreamAlways, true), startJetStreamPath(b, jetStreamDefault, false))
+	peak := load{name: "through edge nodes, 512 in flight", readers: pathReaders, own: true, burst: 16, window: 512}
+	steady := load{name: "through edge nodes, a steady 200 events/s", readers: pathReaders, own: true, rate: clusterRate}
+	rate, cpu := newTable("path-rate", "Events delivered per second"), newTable("path-cpu", "µs of CPU per event, on five nodes")
+	latency := newTable("path-latency", "ms from publish to delivery")
+	rate.more = true
+	for round := range rounds(b) {
+		for _, p := range inTurn(round, paths) {
+			perSecond, each, _ := p.measure(b, peak)
+			rate.add(peak.name, p.name, perSecond)
+			cpu.add(peak.name, p.name, each)
+			_, each, took := p.measure(b, steady)
+			cpu.add(steady.name, p.name, each)
+			latency.addLatencies(b, steady.name, p.name, took)
+		}
+	}
+	for _, t := range []*table{rate, cpu, latency} {
+		t.against = []string{jetStreamAlways, jetStreamDefault}
+		t.write(b)
+	}
+}
+
+// measure returns the deliveries per second, the µs of all nodes' CPU for each, and their latencies.
+func (p edgePath) measure(b *testing.B, l load) (rate, cpu float64, took latencies) {
+	b.Helper()
+	syscall.Sync()
+	c := newCrowd(b, p.server, p.server.publish, webSocket)
+	defer c.leave()
+	c.gather(l.readers, ownTopic, "", 0)
+	time.Sleep(warm) // NATS confirms a subscription before the other servers know of it
+	l.run(c, warm)
+	c.sent = map[record]time.Time{}
+	before, began := p.clock(b), time.Now()
+	l.run(c, pathSpan)
+	return float64(len(c.took)) / time.Since(began).Seconds(), microseconds(p.clock(b)-before, len(c.took)), c.took
+}
+
+func startPushdPath(b *testing.B, v build) edgePath {
+	b.Helper()
+	t, s := &trial{B: b, binary: v.binary}, &system{name: v.name()}
+	t.startThree(agentOptions{})
+	in, out := t.startEdge(), t.startEdge()
+	for _, a := range t.nodes {
+		s.processes = append(s.processes, a.process)
+	}
+	return edgePath{s, edgeServer(in, out)}
+}
+
+func (t *trial) startEdge() *agent {
+	t.Helper()
+	return t.start(agentOptions{flags: []string{"--role", "edge"}})
+}
+
+// edgeServer describes how to publish on one node and subscribe on another.
+func edgeServer(in, out *agent) *server {
+	return &server{
+		process: out.process, name: pushdName, addr: out.addr, publish: pushdPublishing(in.addr, ""),
+		open: func(_ kind, topic int, _ string) []byte { return upgrade("/v1/events?topic="+topicName(topic), "") },
+	}
+}
+
+// startJetStreamPath has the streams republish what they have stored. That is JetStream's cheapest way to subscribers,
+// because it needs no consumer for each.
+func startJetStreamPath(b *testing.B, name string, always bool) edgePath {
+	b.Helper()
+	s := startJetStream(b, name, always)
+	var edges [2]jetStreamNode
+	for i := range edges {
+		edges[i] = jetStreamNode{Name: fmt.Sprint("e", i+1), Client: freeAddr(b), Cluster: freeAddr(b), WebSockets: freeAddr(b), Routes: s.routes}
+		s.processes = append(s.processes, edges[i].start(b))
+		js := connectJetStream(b, edges[i].Client)
+		for p := range partitions {
+			wait(b, "a stream that republishes", func() error {
+				stream, err := js.Stream(b.Context(), fmt.Sprint("S", p))
+				if err != nil {
+					return err
+				}
+				config := stream.CachedInfo().Config
+				config.RePublish = &jetstream.RePublish{Source: fmt.Sprintf("bench.%d.*", p), Destination: "bench.{{wildcard(1)}}"}
+				_, err = js.UpdateStream(b.Context(), config)
+				return err
+			})
+		}
+	}
+	target := func(topic int) string { return fmt.Sprintf("bench.%d.%d acks", topic%partitions, topic) }
+	return edgePath{s, natsServer(s.processes[len(s.processes)-1], name, childAddrs{Clients: edges[1].WebSockets, Publish: edges[0].Client}, target)}
+}
