@@ -125,8 +125,12 @@ func TestAQuietSubscriptionDoesNotWaitForTheBacklogOfAnother(t *testing.T) {
 	for name, open := range map[string]func(slowSite, []string) io.Reader{
 		"WebSocket":          func(s slowSite, topics []string) io.Reader { return s.overWebSocket(s.plain(), topics) },
 		"WebSocket with TLS": func(s slowSite, topics []string) io.Reader { return s.overWebSocket(s.secure(), topics) },
-		"SSE":                func(s slowSite, topics []string) io.Reader { return s.subscribed(s.plain().stream(pathOfBoth(topics)).in) },
-		"SSE with TLS":       func(s slowSite, topics []string) io.Reader { return s.subscribed(s.secure().stream(pathOfBoth(topics)).in) },
+		"SSE": func(s slowSite, topics []string) io.Reader {
+			return s.subscribed(s.plain().stream(pathOfBoth(topics)).in)
+		},
+		"SSE with TLS": func(s slowSite, topics []string) io.Reader {
+			return s.subscribed(s.secure().stream(pathOfBoth(topics)).in)
+		},
 		"SSE over HTTP2": func(s slowSite, topics []string) io.Reader {
 			return s.subscribed(s.overHTTP2(pathOfBoth(topics), "text/event-stream"))
 		},

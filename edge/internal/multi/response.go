@@ -20,9 +20,9 @@ type response struct {
 	framing
 	session session.Session
 	conn    *httpconn.Conn
-	served []uint64 // the subscriptions of a poll that have had a turn
-	opening int  // subscriptions without a result
-	due     bool // a poll ends as soon as none is opening
+	served  []uint64 // the subscriptions of a poll that have had a turn
+	opening int      // subscriptions without a result
+	due     bool     // a poll ends as soon as none is opening
 	chunked bool
 	last    bool // the connection closes afterwards
 }
