@@ -77,10 +77,12 @@ func (r Registry) backlogQueries() map[*leadership][]broker.ConsumerQuery {
 func askWhileLeading(leading context.Context, b *broker.Broker, queries []broker.ConsumerQuery) (list []broker.ConsumerInfo) {
 	for _, q := range queries {
 		info, err := b.Consumer(leading, q)
-		if err != nil || leading.Err() != nil {
+		if leading.Err() != nil {
 			return nil
 		}
-		list = append(list, info)
+		if err == nil { // its webhook may just have been deleted
+			list = append(list, info)
+		}
 	}
 	return list
 }

@@ -52,7 +52,8 @@ func (p *pusherApps) ask(ctx context.Context, request []byte) (responses [][]byt
 	byName := map[string]json.RawMessage{}
 	for again := true; again; again = len(missing) > 0 && broker.Pause(ctx, askTimeout) {
 		others := slices.DeleteFunc(p.node.gossip.Nodes(), func(n cluster.Node) bool {
-			return n.ID == p.node.dir.NodeID || !internode.PusherApps.In(n.Protocols.Max) || byName[n.Name] != nil || p.node.control.HasClosedPort(n.ID)
+			return n.ID == p.node.dir.NodeID || !internode.PusherApps.In(n.Protocols.Max) || byName[n.Name] != nil ||
+				slices.Contains(missing, n.Name) && p.node.control.HasClosedPort(n.ID)
 		})
 		missing, _ = askEach(ctx, p.node, others, methodPusher, json.RawMessage(request), byName) // the request is valid JSON
 	}

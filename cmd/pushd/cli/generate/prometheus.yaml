@@ -29,7 +29,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node is ready: the cluster is down or has no quorum"
-          description: "Start the storage nodes, or check that Prometheus can scrape them. If most of them are permanently lost, recover from the remaining nodes: 'pushctl cluster raft recover --help'."
+          description: "Start the storage nodes, or check that Prometheus can scrape them. If most of them are permanently lost, recover from the remaining nodes: 'pushctl cluster raft recover --help'. After you rename a job or remove a cluster, silence this alert for a day."
       - alert: PushdPartitionWithoutLeader
         expr: pushd_partition_leaderless > 0
         for: 1m
