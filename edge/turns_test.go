@@ -17,6 +17,8 @@ const (
 	turnBytes   = 2 << 20  // more than the buffers of a connection and a few turns
 	slowWindow  = 64 << 10 // the receive buffer of a slow client
 	quietText   = "the-quiet-event"
+
+	slowSiteMemory = 1 << 30
 )
 
 // slowSite serves clients with small receive buffers.
@@ -25,7 +27,7 @@ type slowSite struct{ *twoListeners }
 func newSlowSite(t *testing.T) slowSite {
 	// The backlog stays in memory, because a read from disk would end a turn by itself.
 	s := newSiteWithTail(t, 2*tickerBytes, serve, func(o *Options) {
-		o.Limits.StallTimeout = deadline
+		o.Limits.StallTimeout, o.Limits.ClientMemoryBytes = deadline, slowSiteMemory
 		addPusher(o)
 	})
 	return slowSite{addListener(t, s, true, false)}
@@ -155,9 +157,13 @@ func TestAQuietSubscriptionDoesNotWaitForTheBacklogOfAnother(t *testing.T) {
 func TestASharedPollGivesEachSubscriptionATurn(t *testing.T) {
 	s := newSlowSite(t)
 	s.publishBacklog()
-	for _, topics := range [][]string{{bids, ticks}, {ticks, bids}} {
-		path := pathOfBoth(topics) + "&wait=30s"
-		s.wantBidSoon(strings.NewReader(s.plain().ask(getAt(path), 200).Body))
-		s.wantBidSoon(s.overHTTP2(path, "*/*"))
+	for _, used := range []int{0, slowSiteMemory * 6 / 10} { // above half of the budget, subscriptions drop what they read ahead
+		s.loops.Memory.Add(used)
+		for _, topics := range [][]string{{bids, ticks}, {ticks, bids}} {
+			path := pathOfBoth(topics) + "&wait=30s"
+			s.wantBidSoon(strings.NewReader(s.plain().ask(getAt(path), 200).Body))
+			s.wantBidSoon(s.overHTTP2(path, "*/*"))
+		}
+		s.loops.Memory.Add(-used)
 	}
 }

@@ -18,12 +18,14 @@ type catchUp struct {
 	upToDate    bool          // the last pull has read the last event
 	topicsEnded bool          // and no more will follow
 	wasUpToDate bool          // it was up to date before items
+	dropped     bool          // items were dropped to save memory, and are not read again yet
 	held        int           // bytes of items that are charged to the loop's budget
 }
 
 // pulled stores what a reader has read.
 func (g *catchUp) pulled(b broker.Batch) {
 	g.items, g.after, g.upToDate, g.topicsEnded = b.Items, b.Cursor, b.UpToDate, b.Ended
+	g.dropped = false
 	if len(g.items) == 0 {
 		g.cursor = g.after
 	}

@@ -70,7 +70,7 @@ func (f *Fanout) mustWait(next broker.Item) bool {
 
 // awaitMemory suspends the reader. It reads its items again later.
 func (o *ownReader) awaitMemory() {
-	o.hold()
+	o.hold(0)
 	o.waiting = true
 	o.fanout().loop.AwaitMemory(o)
 }

@@ -101,7 +101,7 @@ func (o *ownReader) advance() {
 			return
 		case o.conn().Backlog() > 0:
 			if o.catchUp != nil && len(o.catchUp.items) > 0 {
-				o.hold()
+				o.hold(smallRead) // or a quiet subscription could spend each of its turns on the same read from disk
 			}
 			return
 		case o.rejoin():
@@ -209,21 +209,21 @@ func (o *ownReader) write() bool {
 		return true
 	}
 	f.metrics.Stalled.Add(1)
-	o.hold()
+	o.hold(0)
 	return false
 }
 
 // hold keeps the items that a stalled subscription has read. If the loop's budget is
-// exceeded, it drops them: they are read again later.
-func (o *ownReader) hold() {
+// exceeded, it drops them: they are read again later. Up to keep bytes stay in any case.
+func (o *ownReader) hold(keep int) {
 	g, budget := o.catchUp, &o.fanout().loop.Budget
 	g.wasUpToDate = false
 	o.release()
 	g.held = Size(g.items...)
-	if budget.Add(loop.ReadAhead, g.held); budget.Exceeded(loop.ReadAhead) {
+	if budget.Add(loop.ReadAhead, g.held); g.held > keep && budget.Exceeded(loop.ReadAhead) {
 		next := o.sub.successor(o.reader, g.items, o.read(), g.cursor)
 		o.reader.Close()
-		o.reader, g.items, g.upToDate = next, nil, false
+		o.reader, g.items, g.upToDate, g.dropped = next, nil, false, true
 		o.release()
 	}
 }

@@ -126,6 +126,11 @@ func (s *Subscription) HasUnsent() bool {
 	return s.shared != nil && s.seq != s.shared.nextSeq() || s.own != nil && s.own.catchUp != nil && len(s.own.catchUp.items) > 0
 }
 
+// HasDropped reports whether events were read for the subscription, and have to be read again.
+func (s *Subscription) HasDropped() bool {
+	return s.own != nil && s.own.catchUp != nil && s.own.catchUp.dropped
+}
+
 // HasPosition reports whether the subscription has a position.
 func (s *Subscription) HasPosition() bool {
 	return s.own == nil || s.own.reader == nil || s.own.reader.Begun()

@@ -56,7 +56,7 @@ func (c *Conn) RespondBytes(response []byte, last bool) {
 // finish continues after the response is sent and the request is consumed.
 func (c *Conn) finish(last bool) {
 	if last {
-		c.conn.LingerWhileSending(c.server.patience())
+		c.conn.LingerWhileSending(c.server.patience)
 		return
 	}
 	c.conn.ExpireAfter(c.server.IdleTimeout)

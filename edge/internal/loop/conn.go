@@ -122,11 +122,11 @@ func (c *Conn) WindDown(last Handler) {
 
 // Linger closes the sending side after the backlog, and waits for the client to close
 // its own. After a full close, the client could lose data that it has not read yet.
-func (c *Conn) Linger() { c.LingerWhileSending(0) }
+func (c *Conn) Linger() { c.LingerWhileSending(nil) }
 
 // LingerWhileSending is Linger for a backlog that must arrive, however slow the link. It
-// gives up when the socket has accepted nothing for the duration stall.
-func (c *Conn) LingerWhileSending(stall time.Duration) {
+// gives up when the socket has accepted nothing for the duration that stall returns.
+func (c *Conn) LingerWhileSending(stall func() time.Duration) {
 	c.Flush()
 	c.WindDown(lingering{c, stall})
 	if !c.Closed() && c.backlog == nil {

@@ -31,7 +31,7 @@ const (
 // lingering discards input until the client closes its side.
 type lingering struct {
 	conn  *Conn
-	stall time.Duration // see [Conn.LingerWhileSending]
+	stall func() time.Duration // see [Conn.LingerWhileSending]; may be nil
 }
 
 func (lingering) Consume(b []byte) int { return len(b) }
@@ -40,7 +40,7 @@ func (h lingering) Handle(e Event) {
 	switch c := h.conn; {
 	case e == EOF && c.backlog != nil:
 		c.Pause()
-	case e == Deadline && c.Sending(h.stall):
+	case e == Deadline && h.stall != nil && c.Sending(h.stall()):
 		c.ExpireAfter(netpoll.CloseTimeout)
 	case e == EOF, e == Deadline:
 		c.Close()

@@ -29,7 +29,7 @@ func (s *Session) rotateTo(first *subscription) {
 // Unsent iterates over the IDs of the subscriptions that have read events and not sent them yet.
 func (s *Session) Unsent(yield func(id *uint64) bool) {
 	for sub := range s.all {
-		if sub.HasUnsent() && !yield(sub.id) {
+		if (sub.HasUnsent() || sub.HasDropped()) && !yield(sub.id) {
 			return
 		}
 	}
