@@ -158,9 +158,10 @@ func TestANodeThatReadsNoFrameDoesNotKeepOthersFromOpeningStreams(t *testing.T) 
 		defer cancel()
 		var wg sync.WaitGroup
 		var opened atomic.Int32
+		large := feed.Request{Selectors: numberedTopics(largeFeed)}
 		for range 3 {
 			wg.Go(func() {
-				_ = p.nodes[0].broker.serveFeed(ctx, new(feed.Request).Append(nil), func([]byte) error {
+				_ = p.nodes[0].broker.serveFeed(ctx, large.Append(nil), func([]byte) error {
 					opened.Add(1)
 					<-ctx.Done()
 					return ctx.Err()

@@ -25,6 +25,9 @@ func (b *Broker) serveFeed(ctx context.Context, req []byte, send func([]byte) er
 	if leader := b.betterSource(&q); leader != "" {
 		return send((&feed.Frame{Leader: leader}).Append(nil))
 	}
+	if len(q.Selectors) < largeFeed {
+		return b.streamFeed(ctx, p, &q, send)
+	}
 	// After a failover, all edge nodes list all their topics at once. Side by side, those requests would starve Raft,
 	// and all time out together.
 	select {

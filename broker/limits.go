@@ -23,6 +23,7 @@ const (
 const (
 	maxTopicsPage       = 1000
 	maxPendingPageBytes = 1 << 20                // of a list of pending events, without its last one
+	largeFeed           = 1000                   // selectors from which streams open one at a time
 	maxNameBytes        = 255                    // a consumer's id
 	remoteTimeout       = 5 * time.Second        // of a question to another node
 	remoteHedge         = 200 * time.Millisecond // without an answer, after which the next replica is asked too

@@ -62,6 +62,7 @@ type Feed struct {
 	routing   catalog.Routing // at the start of the feed; zero without Options.Routing
 	restarted chan struct{}   // closed by [Set.Restart]
 	changed   chan struct{}   // capacity 1: the stream has to tell its source of changed interests
+	renewed   time.Time       // when a stream last ended with errSkipped; only the current stream uses it
 
 	mu        sync.RWMutex // guards what follows
 	tail      tail

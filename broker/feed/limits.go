@@ -21,6 +21,7 @@ const (
 	LeaderBackoff   = 5 * time.Second        // for which a feed stays away from a leader that was silent
 	maxFailedRounds = 3                      // rounds without any source, after which readers ask a replica themselves, if one serves reads
 	outagePause     = 10 * time.Second       // between requests for a stream while no replica serves reads
+	renewPeriod     = 5 * time.Second        // between streams that replace one that has skipped events, since each costs its source
 	waitPerSelector = 500 * time.Microsecond // that a request adds to SilenceLimit for its first frame
 	retryPause      = 20 * time.Millisecond  // after a stream has ended
 )

@@ -161,7 +161,8 @@ func (st *stream) receive(frame []byte) error {
 		return nil // the source ends the stream
 	}
 	now := time.Now()
-	if st.heard.Load() != nil && f.From != st.upTo {
+	if st.heard.Load() != nil && f.From != st.upTo && now.Sub(st.feed.renewed) >= renewPeriod {
+		st.feed.renewed = now
 		st.heard.Store(&now)
 		return errSkipped
 	}

@@ -55,8 +55,6 @@ func concernsOneQuery(err error) bool {
 
 // Readable reports whether another node serves reads of a partition. It tries one at the end of the log.
 func (h *Hub) Readable(ctx context.Context, partition uint16) bool {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
-	defer cancel()
 	q := remoteQuery{
 		partition: partition, selectors: []string{"**"}, seen: []uint64{0}, start: byte(wire.StartLatest), limit: 1,
 		splits: uint8(len(h.node.Catalog().Splits)),
