@@ -36,7 +36,7 @@ export class Subscription {
   /** @internal */
   lostAt = 0; // time of the first of them
   /** @internal */
-  stalls = 0; // WebSockets that worked and then timed out, since one last brought a stored event
+  stalledAt = 0; // when a WebSocket that worked last timed out; 0 if one has brought a stored event since
   /** @internal */
   pauseMs = 0; // before the next connection, as the server asks for
   /** @internal */
@@ -244,7 +244,7 @@ export class Subscription {
     if (!DENIALS.includes(err?.code)) client.leave(this.base);
     if (!this.failures) this.lostAt = Date.now();
     this.failures++;
-    if (err?.stalled && this.works && ++this.stalls > 1) await this.readPastStall();
+    if (err?.stalled && this.works) await this.readPastStall();
     let blocked = false;
     if (this.mayBeBlocked(err)) {
       // Browsers don't say why a WebSocket fails. A short poll tells, and brings what is new.
@@ -270,9 +270,12 @@ export class Subscription {
 
   /** @internal A WebSocket reports only whole messages, so a large event on a slow link looks like silence. A poll shows its progress. */
   async readPastStall() {
+    const { pingMs, timeoutMs } = this.client.options, sinceLast = Date.now() - this.stalledAt;
+    this.stalledAt = Date.now();
+    if (sinceLast > Math.max(60_000, 3 * (pingMs + timeoutMs))) return; // a single stall is usually a dead connection
     const page = await readPage(this).catch(() => undefined); // the next connection reports a lasting failure
-    if (!page?.events.length) this.stalls = 0;
-    else this.lostAt = Date.now(); // the download was no outage
+    if (!page?.events.length) this.stalledAt = 0;
+    else this.stalledAt = this.lostAt = Date.now(); // the download was no outage
   }
 
   /** @internal Whether a failure may be that of the transport, and not of the node. @param {any} err */

@@ -127,7 +127,7 @@ async function takePush(sub, p) {
   }
   if (p.error) throw replyError(p.error);
   if (p.event) {
-    if (p.event.cursor) sub.stalls = 0;
+    if (p.event.cursor) sub.stalledAt = 0;
     await sub.give(p.event);
   } else if (p.subscribed) {
     if (sub.via === "longpoll") sub.change("open");
