@@ -62,7 +62,9 @@ var _ api.Rooms = presenceAPI{}
 
 func (p presenceAPI) LingeringBytes() int64 { return p.n.presence.LingeringBytes() }
 
-// RemoteBytes is found by the edge through a type assertion.
+// The edge finds RemoteBytes by this type assertion.
+var _ interface{ RemoteBytes() int64 } = presenceAPI{}
+
 func (p presenceAPI) RemoteBytes() int64 { return p.n.presence.RemoteBytes() }
 
 func (p presenceAPI) List(ctx context.Context, topic, after string, limit int) (protocol.PresenceList, error) {
