@@ -212,7 +212,7 @@ func (p *guidePage) wantMetrics() {
 	waiter.Wait("its metrics", func() error {
 		said := p.shell(p.file, "curl http://127.0.0.1:7340/metrics", false).String()
 		for _, m := range names {
-			if m[1] != "pushd_certificate_remaining_seconds" && !strings.Contains(said, "# HELP "+m[1]+" ") { // that one needs TLS
+			if m[1] != "pushd_certificate_remaining_seconds" && m[1] != "pushd_peer_unreachable" && !strings.Contains(said, "# HELP "+m[1]+" ") { // those need TLS, or a fault
 				return fmt.Errorf("%s is no metric", m[1])
 			}
 		}

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 )
 
@@ -45,10 +46,9 @@ func (s *Service) Received(reader, payload string) error {
 func (s *Service) Lacks(reader string, count int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, payload := range s.acked[:count] {
-		if !s.received[[2]string{reader, payload}] {
-			return fmt.Errorf("%s makes no progress: it lacks %s, event %d of %d", reader, payload, i+1, count)
-		}
+	lacking := slices.DeleteFunc(slices.Clone(s.acked[:count]), func(payload string) bool { return s.received[[2]string{reader, payload}] })
+	if len(lacking) > 0 {
+		return fmt.Errorf("%s makes no progress: it lacks %d of %d events, from %s to %s", reader, len(lacking), count, lacking[0], lacking[len(lacking)-1])
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -111,7 +112,7 @@ func (s *Service) WantProgress() {
 			return fmt.Errorf("the publishers make no progress after %d events", s.oracle.Count())
 		}
 		for _, reader := range s.readers {
-			err = cmp.Or(err, s.oracle.Lacks(reader, count))
+			err = errors.Join(err, s.oracle.Lacks(reader, count))
 		}
 		return err
 	})
