@@ -132,6 +132,10 @@ func (s *Subscription) Done() bool { return s.inner().Done() }
 // then may a page say that it is up to date. [Subscription.Poll] checks this itself.
 func (s *Subscription) Recent() bool { return s.inner().Recent() }
 
+// Partial reports whether Pull could return the events of some partitions while another node has yet to be asked for those
+// of another. [Subscription.Settle] waits for them.
+func (s *Subscription) Partial() bool { return s.inner().Partial() }
+
 // Leads reports whether this node has the only replica of every partition that the reader follows. Then it lacks nothing
 // that was acknowledged anywhere.
 func (s *Subscription) Leads() bool { return s.inner().Leads() }

@@ -2,6 +2,7 @@ package subscriber
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/pushd/pushd/protocol/wire"
@@ -46,6 +47,22 @@ func (s *Subscription) Settled() bool {
 	r := s.lock()
 	defer s.unlock()
 	return r.beginIfSettled() && len(r.lagging()) == 0
+}
+
+// Partial reports whether the reader has begun in several partitions, and has to ask another node for one of them.
+func (s *Subscription) Partial() bool {
+	r := s.lock()
+	defer s.unlock()
+	if !r.begun || len(r.cursors) < 2 || r.cursors[0].partition == r.cursors[len(r.cursors)-1].partition {
+		return false
+	}
+	return slices.ContainsFunc(r.cursors, func(c *partitionCursor) bool {
+		if !c.isRemote() {
+			return false
+		}
+		f := c.feedOf()
+		return f == nil || !f.Reaches(c.feedQuery(), 0)
+	})
 }
 
 // beginIfSettled begins if there is nothing to wait for, and reports whether that is so.

@@ -51,15 +51,32 @@ func (s *Subscription) Open(read Read, from Start, owner loop.Owner, done func(*
 		o.attempted(nil)
 		return
 	}
+	if sub := subscriptionOf(r); sub == nil || !sub.Partial() {
+		o.attempt(o.attempted)
+		return
+	}
+	// A poll ends with its first events. Without this wait, a busy partition here would starve those on other nodes.
+	f.loop.Go(loop.Job{
+		Owner: owner, Conn: o.conn, Done: func(error) { o.attempt(o.finish) }, Discard: o.Close,
+		Work: func() error {
+			r.Settle(f.running)
+			return nil
+		},
+	})
+}
+
+// attempt reads without waiting for other nodes.
+func (o *opening) attempt(done func(error)) {
+	f, r := o.fanout, o.reader
 	if r.Cached() {
 		avoidDisk(r, true)
 		err := o.pull(f.noWait, o.limit)
 		avoidDisk(r, false)
-		o.attempted(err)
+		done(err)
 		return
 	}
 	f.loop.Go(loop.Job{
-		Owner: owner, Conn: o.conn, Disk: true, Done: o.attempted, Discard: o.Close,
+		Owner: o.owner, Conn: o.conn, Disk: true, Done: done, Discard: o.Close,
 		Work: func() error {
 			r.Settle(f.noWait) // the start itself may have needed the disk
 			return o.pull(f.noWait, f.loop.DiskShare(o.limit))
