@@ -81,7 +81,7 @@ func (s Scheduler) Stats() (list []ScheduledStats) {
 func (s Scheduler) Warnings() (list []string) {
 	for _, stats := range s.Stats() {
 		if stats.Bytes >= scheduled.CrowdedBytes && s.b.batcherOf(stats.Partition) != nil {
-			list = append(list, fmt.Sprintf("partition %d holds %d MiB of scheduled events; from %d MiB, scheduling fails with schedule_full, except for senders that hold little; to find them: pushctl scheduled ls",
+			list = append(list, fmt.Sprintf("partition %d holds %d MiB of scheduled events; from %d MiB, scheduling fails with schedule_full, except for senders that hold little; to list the events with their senders: pushctl scheduled ls -o json",
 				stats.Partition, stats.Bytes>>20, stats.LimitBytes>>20))
 		}
 	}

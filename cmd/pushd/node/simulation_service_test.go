@@ -136,7 +136,7 @@ func (s site) build() {
 	s.await(time.Minute, func() error {
 		s.rebalance()
 		if h := s.node(0).Status(s.Context()).Health; h.Status != protocol.ClusterHealthy || len(s.node(0).catalog.Current().Nodes) < len(s.machines) {
-			return fmt.Errorf("the cluster does not form: %+v", h)
+			return fmt.Errorf("the cluster does not form: %+v\n%s", h, s.state())
 		}
 		return nil
 	})

@@ -31,7 +31,8 @@ groups:
           summary: "No node is ready: the cluster is down or has no quorum"
           description: "Start the storage nodes, or check that Prometheus can scrape them. If most of them are permanently lost, recover from the remaining nodes: 'pushctl cluster raft recover --help'. After you rename a job or remove a cluster, silence this alert for a day."
       - alert: PushdPartitionWithoutLeader
-        expr: pushd_partition_leaderless > 0
+        # A node that is cut off knows no leader either, but clients use the ready ones.
+        expr: pushd_partition_leaderless > 0 unless (pushd_ready == 0 and on (job, namespace) pushd_ready == 1)
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -11,17 +11,24 @@ import (
 
 // adviseZones warns of each zone whose loss would end a quorum, if the storage nodes name different zones.
 func adviseZones(s *protocol.ClusterStatus) {
-	var zones []string
+	var zones, unnamed []string
 	zoneOf := map[string]string{}
 	for _, n := range s.Nodes {
-		if zoneOf[n.Name] = n.Zone; n.Role != placement.RoleEdge && n.Zone != "" && !slices.Contains(zones, n.Zone) {
+		switch zoneOf[n.Name] = n.Zone; {
+		case n.Role == placement.RoleEdge:
+		case n.Zone == "":
+			unnamed = append(unnamed, n.Name)
+		case !slices.Contains(zones, n.Zone):
 			zones = append(zones, n.Zone)
 		}
 	}
 	if len(zones) < 2 {
 		return
 	}
-	remedy := "with three zones up and no replica moving, run: pushctl partitions rebalance"
+	if len(unnamed) > 0 {
+		s.Warnings = append(s.Warnings, "--zone is not set on "+strings.Join(unnamed, ", ")+", so a quorum may depend on one zone; set it on every storage node")
+	}
+	remedy := "if this lasts after replicas have finished moving, and three zones are up: pushctl partitions rebalance"
 	if len(zones) < 3 || s.Replicas < 3 || s.Replicas == 4 && len(zones) < 4 {
 		remedy = "to survive that, a cluster needs storage nodes in three zones, and three or five replicas"
 	}
