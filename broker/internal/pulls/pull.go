@@ -89,6 +89,7 @@ func (p *pull) run(ctx context.Context, wait time.Duration) error {
 		if p.r.o.Catalog().Webhook(p.hook.ID) == nil {
 			return NoSuchConsumer(p.hook.Pull.Name)
 		}
+		lastTry := time.Since(began) >= max(wait, pullPatience) // an earlier try may have spent that time on a frozen leader
 		offers, led := p.await(ctx, wait-time.Since(began), pause)
 		if p.err = nil; len(offers) > 0 && ctx.Err() == nil {
 			p.take(offers)
@@ -98,7 +99,7 @@ func (p *pull) run(ctx context.Context, wait time.Duration) error {
 			return nil
 		case protocol.CodeOf(p.err) == protocol.DiskFull:
 			return p.err
-		case late:
+		case lastTry:
 			return errUnavailable(p.err, protocol.NoLeader)
 		case p.err != nil:
 			broker.Pause(ctx, pause)
