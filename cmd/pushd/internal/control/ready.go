@@ -47,9 +47,11 @@ func (n *Controller) awaitsReplicas() bool {
 	})
 }
 
-// cutOff returns an error if the node reaches no partition, or no leader reaches it. An election is given time.
+// cutOff returns an error if the node reaches no partition, or no leader reaches it. An election is given time. So is
+// gossip while the catalog's leader is heard: a node that returns from a cut briefly tells everyone that the others are dead.
 func (n *Controller) cutOff() error {
-	if _, led := n.catalogGroup.Leader(); !led && n.HasClosedPort(n.dir.NodeID) {
+	_, led := n.catalogGroup.Leader()
+	if !led && n.HasClosedPort(n.dir.NodeID) {
 		return errClosedPort
 	}
 	remote, electing := false, false
@@ -68,7 +70,7 @@ func (n *Controller) cutOff() error {
 		return nil
 	}
 	n.readiness.leaderless.CompareAndSwap(nil, new(time.Now()))
-	if since := n.readiness.leaderless.Load(); electing && (since == nil || time.Since(*since) < health.ElectionWait) {
+	if since := n.readiness.leaderless.Load(); (electing || led) && (since == nil || time.Since(*since) < health.ElectionWait) {
 		return nil
 	}
 	return cmp.Or(errors.Join(n.missing()...), errCutOff)
