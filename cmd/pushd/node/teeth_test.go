@@ -127,7 +127,7 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"service: a repeated batch is stored again", "broker/internal/replica/apply_batches.go", "if !applied {", "if true || !applied {", "twice",
 	},
 	{
-		"service: a leader with a closed port stays", "cmd/pushd/internal/control/leadpartition.go", "n.leaveClosedPort(ctx, g) ||", "", "no service",
+		"service: a leader with a closed port stays", "cmd/pushd/internal/control/reach.go", "r.failures(from, to) >= handOverAfter", "false", "no service",
 	},
 	{
 		"service: the status omits closed ports", "cmd/pushd/internal/control/status.go", "notePaths(&s, reports)", "", "hides a fault",

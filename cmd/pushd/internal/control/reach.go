@@ -23,6 +23,7 @@ const (
 	probePeriod  = time.Second
 	probeTimeout = 900 * time.Millisecond
 	deepEvery    = 4        // rounds, after which the next storage node and the next edge node get a deep probe
+	probeBytes   = 1500     // of a request: more than an Ethernet frame carries
 	deepBytes    = 10 << 10 // of a deep probe's request: more than a jumbo frame
 
 	// Failed probes in a row.
@@ -73,6 +74,9 @@ func (r *reach) probeRound(ctx context.Context, round int) {
 		return known[node.ID].failures > 0 || len(known[node.ID].theirs) > 0
 	})
 	var wg sync.WaitGroup
+	if stores && troubled {
+		wg.Go(func() { r.n.deposeUncallable(ctx, storage) })
+	}
 	for _, nodes := range [][]cluster.Node{storage, edges} {
 		for i, node := range nodes {
 			deep := known[node.ID].failures > 0 || round%(deepEvery*len(nodes)) == deepEvery*i
@@ -111,11 +115,12 @@ func (r *reach) keep(nodes []cluster.Node) map[string]contact {
 	return maps.Clone(kept)
 }
 
-// probe calls a node. A deep probe also finds a firewall that spares established connections, and a path that drops large packets.
+// probe calls a node. A deep probe also finds a firewall that spares established connections, and a path that drops jumbo frames.
 func (r *reach) probe(ctx context.Context, node cluster.Node, deep bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	var padding, response []byte
+	padding := make([]byte, probeBytes)
+	var response []byte
 	var err error
 	if deep {
 		padding, err = make([]byte, deepBytes), r.n.link.Knock(ctx, node.ID)

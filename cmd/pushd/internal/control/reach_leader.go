@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -27,6 +29,26 @@ func (n *Controller) leaveClosedPort(ctx context.Context, g *raftstore.Group) bo
 		}
 	}
 	return false
+}
+
+// deposeUncallable replaces a leader that most storage nodes cannot call, unless it hands over promptly. It never learns of
+// the fault if its own calls hang too, as on a path that drops large packets but passes heartbeats.
+func (n *Controller) deposeUncallable(ctx context.Context, others []cluster.Node) {
+	if !broker.Pause(ctx, 2*yieldDrain) {
+		return
+	}
+	for _, leader := range others {
+		agree := 1
+		for _, other := range others {
+			if n.reach.blocked(other.ID, leader.ID) {
+				agree++
+			}
+		}
+		if n.reach.blocked(n.dir.NodeID, leader.ID) && 2*agree > len(others)+1 && n.store.Leads(leader.ID) {
+			n.log.Warn("most nodes cannot call a leader; failing over", "node", leader.Name)
+			n.store.ReplaceLeader(leader.ID)
+		}
+	}
 }
 
 // connected reports whether a node and each of some others can call each other.
