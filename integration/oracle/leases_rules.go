@@ -105,8 +105,12 @@ func (a *Lease) sentBy(at time.Time, verbs ...Verb) bool {
 	return slices.ContainsFunc(a.settlements, func(s Settlement) bool { return slices.Contains(verbs, s.Verb) && !s.Began.After(at) })
 }
 
-// mayBeAcked reports whether the last request was an acknowledgement that was not refused.
+// mayBeAcked reports whether an acknowledgement succeeded, or the last request was one that was not refused. After a replay,
+// the repetition of a successful one is refused.
 func (a *Lease) mayBeAcked() bool {
+	if !a.Copy && slices.ContainsFunc(a.settlements, func(s Settlement) bool { return s.Verb == Ack && s.Outcome == Stored }) {
+		return true
+	}
 	n := len(a.settlements)
 	return n > 0 && a.settlements[n-1].Verb == Ack && a.settlements[n-1].Outcome != Refused
 }

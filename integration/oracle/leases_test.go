@@ -102,3 +102,15 @@ func TestEveryEventIsAcknowledgedDeadLetteredOrInAGap(t *testing.T) {
 	wantWrong(t, l.Unfinished("unseen", 1), "offset 1 of unseen was neither")
 	wantWrong(t, new(Leases).Gap("t", 1, 2), "retention keeps them")
 }
+
+func TestARefusedRepetitionUndoesOnlyAnUncertainAck(t *testing.T) {
+	for first, finished := range map[Outcome]bool{Stored: true, Unknown: false} {
+		l, lease := &Leases{Replayed: true}, &Lease{Topic: "a", Offset: 1, Attempt: 1}
+		l.Granted(lease)
+		l.Settled(lease, Settlement{Verb: Ack, Outcome: first})
+		l.Settled(lease, Settlement{Verb: Ack, Outcome: Refused})
+		if err := l.Unfinished("a", 1); (err == nil) != finished {
+			t.Errorf("after the outcome %v: got %v, want finished=%v", first, err, finished)
+		}
+	}
+}
