@@ -155,7 +155,7 @@ func (p *groupTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, q
 		return err
 	}
 	p.answered(string(id), q, a)
-	return nil
+	return p.ignoreFormer(string(id), q.Term, a.Term)
 }
 
 // appendAppend encodes an append. Its commit index is never higher than what is durable on this node: hashicorp/raft

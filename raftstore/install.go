@@ -81,7 +81,10 @@ func (p *groupTransport) install(conn *idleTimeoutConn, id string, to route, q *
 		}
 		return fmt.Errorf("%s: %s", id, f.body)
 	}
-	return parseAnswer(f, header(id), a)
+	if err := parseAnswer(f, header(id), a); err != nil {
+		return err
+	}
+	return p.ignoreFormer(id, q.Term, a.Term)
 }
 
 // sourceReader remembers read errors, so that they can be told from write errors after io.Copy.

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -55,6 +56,17 @@ func (p *groupTransport) withholdRemoval(id string, q *raft.AppendEntriesRequest
 				return ErrNotLeader
 			}
 		}
+	}
+	return nil
+}
+
+var errFormerReplica = errors.New("the replica was removed from the group")
+
+// ignoreFormer returns an error if a replica that was removed responds with a newer term. hashicorp/raft goes on sending
+// to it while an append waits for its node, and would step down although no member has that term.
+func (p *groupTransport) ignoreFormer(id string, sentTerm, respondedTerm uint64) error {
+	if respondedTerm > sentTerm && !slices.ContainsFunc(p.replica.Replicas(), func(r Replica) bool { return r.ID == id }) {
+		return errFormerReplica
 	}
 	return nil
 }

@@ -130,8 +130,12 @@ func (c *cluster) revive(id string) {
 }
 
 func TestAFormerReplicaCannotDeposeTheLeader(t *testing.T) {
-	for _, replaced := range []bool{false, true} {
-		t.Run(fmt.Sprint("replaced=", replaced), func(t *testing.T) {
+	// After a second the leader still tries to tell the replica of its removal, and after five minutes it has given up.
+	for _, tc := range []struct {
+		replaced bool
+		away     time.Duration
+	}{{false, time.Second}, {true, time.Second}, {false, 5 * time.Minute}, {true, 5 * time.Minute}} {
+		t.Run(fmt.Sprintf("replaced=%v,away=%v", tc.replaced, tc.away), func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
 				c := newCluster(t, 4, nil)
 				for _, id := range c.ids()[:3] {
@@ -141,14 +145,18 @@ func TestAFormerReplicaCannotDeposeTheLeader(t *testing.T) {
 				leader := c.leader(1)
 				g, former := leader.groups[1], c.otherThan(leader)
 				c.stop(former)
+				for range 2 { // the pipeline gives way to single appends, which wait for the node
+					c.propose(1, "missed")
+					time.Sleep(holdFor + appendTimeout)
+				}
 				err := g.Remove(c.bounded(), former)
-				if replaced {
+				if tc.replaced {
 					err = errors.Join(err, g.Promote(c.bounded(), "node-4"))
 				}
 				if err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(time.Minute) // the leader gives up telling it
+				time.Sleep(tc.away)
 				term := g.Term()
 				c.revive(former)
 				for range 5 {
