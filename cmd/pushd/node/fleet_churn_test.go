@@ -9,7 +9,7 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// stopEdges stops all edge nodes for good, as an autoscaler does.
+// stopEdges stops all edge nodes permanently, as an autoscaler does.
 func (f *fleet) stopEdges() {
 	var wg sync.WaitGroup
 	edges := f.edgesUp()

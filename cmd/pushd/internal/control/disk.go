@@ -81,12 +81,11 @@ func (n *Controller) leaveFullDisk(ctx context.Context, g *raftstore.Group) bool
 		return false
 	}
 	for _, r := range g.Replicas() {
-		if r.NodeID == n.dir.NodeID || !r.Voter || !n.mayLead(r.NodeID) || !n.connected(r.NodeID, []string{n.dir.NodeID}) ||
-			!caughtUp(g, r.NodeID) || !n.hasRoom(ctx, r.NodeID) {
+		if !r.Voter || !n.maySucceed(g, r.NodeID, []string{n.dir.NodeID}) || !n.hasRoom(ctx, r.NodeID) {
 			continue
 		}
 		if n.change(ctx, g, "hand over", r.NodeID, n.transferWithin(g, yieldDrain)) {
-			n.log.Info("leadership transferred to a node with free disk space", "group", g.ID(), "node", n.nodeName(r.NodeID))
+			n.log.Info("leadership transferred to a node with free disk space", groupAttr(g), "node", n.nodeName(r.NodeID))
 			return true
 		}
 	}

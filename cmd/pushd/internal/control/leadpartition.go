@@ -2,11 +2,13 @@ package control
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/pushd/pushd/cluster"
+	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -48,13 +50,25 @@ func (n *Controller) yield(ctx context.Context, g *raftstore.Group) bool {
 // leaders stay spread.
 func (n *Controller) preferLeader(ctx context.Context, p uint16, g *raftstore.Group, want []string) {
 	first := want[0]
-	if first == n.dir.NodeID || !n.mayLead(first) || !caughtUp(g, first) || !n.connected(first, votersOf(g)) ||
-		!n.transferred.due(time.Now()) || !n.hasRoom(ctx, first) {
+	if !n.maySucceed(g, first, votersOf(g)) || !n.transferred.due(time.Now()) || !n.hasRoom(ctx, first) {
 		return
 	}
 	if n.change(ctx, g, "hand over", first, n.transfer(g)) {
 		n.log.Info("leadership transferred to the preferred replica", "partition", p, "node", n.nodeName(first))
 	}
+}
+
+// maySucceed reports whether another node could lead a group at once, and serve the callers.
+func (n *Controller) maySucceed(g *raftstore.Group, id string, callers []string) bool {
+	return id != n.dir.NodeID && n.mayLead(id) && caughtUp(g, id) && n.connected(id, callers)
+}
+
+// groupAttr names a group in the log: as a partition, unless it is the catalog's.
+func groupAttr(g *raftstore.Group) slog.Attr {
+	if g.ID() == datadir.CatalogGroup {
+		return slog.Any("group", g.ID())
+	}
+	return slog.Any("partition", g.ID()-datadir.GroupOf(0))
 }
 
 // mayLead reports whether a node can take over leaders. A draining node can't.

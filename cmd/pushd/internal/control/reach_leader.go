@@ -22,9 +22,8 @@ func (n *Controller) leaveClosedPort(ctx context.Context, g *raftstore.Group) bo
 	}
 	slices.SortStableFunc(others, func(a, b string) int { return n.reach.failures(a, self) - n.reach.failures(b, self) })
 	for _, id := range others {
-		if n.connected(id, others) && n.mayLead(id) && caughtUp(g, id) && n.hasRoom(ctx, id) &&
-			n.change(ctx, g, "hand over", id, n.transferWithin(g, yieldDrain)) {
-			n.log.Warn("leadership transferred, because other nodes cannot call this one", "group", g.ID(), "node", n.nodeName(id))
+		if n.maySucceed(g, id, others) && n.hasRoom(ctx, id) && n.change(ctx, g, "hand over", id, n.transferWithin(g, yieldDrain)) {
+			n.log.Warn("leadership transferred, because other nodes cannot call this one", groupAttr(g), "node", n.nodeName(id))
 			return true
 		}
 	}
