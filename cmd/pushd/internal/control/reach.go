@@ -49,8 +49,11 @@ type contact struct {
 }
 
 // run probes until ctx ends. Rounds fall on multiples of their period, like everything else that wakes an idle node.
+// A round that ends late does not skip the next one, since requests wait for its result.
 func (r *reach) run(ctx context.Context) {
-	for round := 0; broker.Pause(ctx, probePeriod-time.Duration(time.Now().UnixNano())%probePeriod); round++ {
+	began := time.Now()
+	for round := 0; broker.Pause(ctx, probePeriod-time.Duration(began.UnixNano())%probePeriod-time.Since(began)); round++ {
+		began = time.Now()
 		r.probeRound(ctx, round)
 	}
 }
