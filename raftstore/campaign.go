@@ -3,6 +3,8 @@ package raftstore
 import (
 	"context"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -123,6 +125,21 @@ func (m *mux) replaceLeaders(node string) {
 			m.spawn(func() { m.replaceLeader(p, node, rank, term) })
 		}
 	}
+}
+
+func (m *mux) challengeLeaders(node string) bool {
+	var challenged atomic.Bool
+	var wg sync.WaitGroup
+	for _, p := range m.allTransports() {
+		wg.Go(func() {
+			if rank, term, ok := p.rankAfter(node); ok && p.replica.reachesMost() {
+				challenged.Store(true)
+				m.spawn(func() { m.replaceLeader(p, node, rank, term) })
+			}
+		})
+	}
+	wg.Wait()
+	return challenged.Load()
 }
 
 func (m *mux) leads(node string) bool {

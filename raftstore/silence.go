@@ -22,3 +22,7 @@ func (s *Store) Leads(node string) bool { return s.mux.leads(node) }
 // caller must know that the node hangs, or that the other nodes can't reach it, either: this also replaces a leader
 // that works.
 func (s *Store) ReplaceLeader(node string) { s.mux.replaceLeaders(node) }
+
+// ChallengeLeader is ReplaceLeader for a node that may go on leading. It spares the groups in which this node cannot reach a
+// quorum, where an election would only interrupt that leader. It reports whether any group remains.
+func (s *Store) ChallengeLeader(node string) bool { return s.mux.challengeLeaders(node) }

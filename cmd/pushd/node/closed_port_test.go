@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"net"
+	"slices"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -82,6 +84,67 @@ func TestANodeThatOneFirewallRejectsIsRelayed(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		s.wrong(s.publishAt(simFounders, "a", "1"))
 	})
+}
+
+// The firewall spares established connections, so a node behind it can still win elections.
+func TestANodeWithAClosedPortDeposesNoLeader(t *testing.T) {
+	for first := range simFounders {
+		inSim(t, func(t *testing.T, s *sim) {
+			var closed sync.Map
+			s.adjust = func(c *Config) {
+				dial := c.network.dial
+				c.network.dial = func(ctx context.Context, addr string) (net.Conn, error) {
+					if _, drops := closed.Load(addr); drops {
+						<-ctx.Done()
+						return nil, ctx.Err()
+					}
+					return dial(ctx, addr)
+				}
+			}
+			s.found()
+			for _, i := range []int{first, (first + 1) % simFounders} {
+				closed.Store(host(i)+":7341", true)
+				s.wantElectionsToEnd()
+			}
+			if s.leader() == first {
+				t.Errorf("%s took the lead after its port was closed", s.name(first))
+			}
+		})
+	}
+}
+
+func TestAReplicaThatCannotWinDeposesNoLeader(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.adjust = func(c *Config) { c.Replicas = 2 }
+		for i := range simFounders {
+			s.start(i)
+		}
+		time.Sleep(30 * time.Second)
+		leader := s.leader()
+		for i := range simFounders {
+			site{sim: s}.ClosePeerPort(i, leader)
+		}
+		s.wantElectionsToEnd()
+	})
+}
+
+func (s *sim) wantElectionsToEnd() {
+	s.Helper()
+	terms := func() (list []uint64) {
+		for _, i := range s.up() {
+			list = append(list, s.node(i).probe().CatalogGroup().Term())
+			for _, r := range s.node(i).probe().Replicas() {
+				list = append(list, r.Term())
+			}
+		}
+		return list
+	}
+	time.Sleep(truthWithin)
+	before := terms()
+	time.Sleep(10 * time.Second)
+	if after := terms(); !slices.Equal(after, before) {
+		s.Errorf("got the terms %v after %v, want no more elections", after, before)
+	}
 }
 
 func TestAPusherQueryOutlastsASilentNode(t *testing.T) {

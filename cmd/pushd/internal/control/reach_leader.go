@@ -36,6 +36,9 @@ func (n *Controller) deposeUncallable(ctx context.Context, others []cluster.Node
 	if !broker.Pause(ctx, 2*yieldDrain) {
 		return
 	}
+	if slices.ContainsFunc(others, func(other cluster.Node) bool { return n.reach.blocked(other.ID, n.dir.NodeID) }) {
+		return // this node would be deposed in turn
+	}
 	for _, leader := range others {
 		agree := 1
 		for _, other := range others {
@@ -43,9 +46,8 @@ func (n *Controller) deposeUncallable(ctx context.Context, others []cluster.Node
 				agree++
 			}
 		}
-		if n.reach.blocked(n.dir.NodeID, leader.ID) && 2*agree > len(others)+1 && n.store.Leads(leader.ID) {
+		if n.reach.blocked(n.dir.NodeID, leader.ID) && 2*agree > len(others)+1 && n.store.ChallengeLeader(leader.ID) {
 			n.log.Warn("most nodes cannot call a leader; failing over", "node", leader.Name)
-			n.store.ReplaceLeader(leader.ID)
 		}
 	}
 }
