@@ -17,6 +17,7 @@ import (
 
 func heapNow() uint64 {
 	runtime.GC()
+	runtime.GC() // a sync.Pool keeps its contents through one collection
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
