@@ -36,17 +36,27 @@ func (n *Controller) deposeUncallable(ctx context.Context, others []cluster.Node
 	if !broker.Pause(ctx, 2*yieldDrain) {
 		return
 	}
-	if slices.ContainsFunc(others, func(other cluster.Node) bool { return n.reach.blocked(other.ID, n.dir.NodeID) }) {
-		return // this node would be deposed in turn
-	}
-	for _, leader := range others {
-		agree := 1
+	self := n.dir.NodeID
+	// most reports whether a condition holds for a majority of the storage nodes, which include this one.
+	most := func(holds func(id string) bool) bool {
+		count := 0
+		if holds(self) {
+			count++
+		}
 		for _, other := range others {
-			if n.reach.blocked(other.ID, leader.ID) {
-				agree++
+			if holds(other.ID) {
+				count++
 			}
 		}
-		if n.reach.blocked(n.dir.NodeID, leader.ID) && 2*agree > len(others)+1 && n.store.ChallengeLeader(leader.ID) {
+		return 2*count > len(others)+1
+	}
+	// A node that does not respond cannot report its failures, so it counts as unable to call.
+	if most(func(id string) bool { return n.reach.blocked(id, self) || n.reach.blocked(self, id) }) {
+		return // this node could be deposed in turn
+	}
+	for _, leader := range others {
+		cannotCall := func(id string) bool { return n.reach.blocked(id, leader.ID) }
+		if cannotCall(self) && most(cannotCall) && n.store.ChallengeLeader(leader.ID) {
 			n.log.Warn("most nodes cannot call a leader; failing over", "node", leader.Name)
 		}
 	}
