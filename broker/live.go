@@ -21,6 +21,13 @@ func (b *Broker) publishLive(records []*Record) {
 	b.options.Peers.Broadcast(MethodLive, req)
 }
 
+// hurryLive keeps the end of a topic from overtaking ephemeral events that wait for a batch: their receivers would drop them.
+func (b *Broker) hurryLive() {
+	if peers, ok := b.options.Peers.(interface{ HurryBroadcasts() }); ok {
+		peers.HurryBroadcasts()
+	}
+}
+
 // serveLive receives ephemeral events from another node.
 func (b *Broker) serveLive(_ context.Context, req []byte) ([]byte, error) {
 	var records []*Record

@@ -111,6 +111,7 @@ func (b *Broker) submit(ctx context.Context, list []protocol.Publish, r *request
 	byPartition := make([][]*pending, len(r.catalog.Partitions))
 	var refused []Result
 	var live []*Record
+	var endsTopic bool
 	invalid := map[string]error{} // by topic; noting these in r would also stop the earlier events, which are not sent yet
 	for i := range list {
 		p := &all[i]
@@ -128,12 +129,16 @@ func (b *Broker) submit(ctx context.Context, list []protocol.Publish, r *request
 			refused = append(refused, result)
 			continue
 		}
+		endsTopic = endsTopic || p.Event.End
 		partition := r.catalog.PartitionOf(p.Event.Topic)
 		byPartition[partition] = append(byPartition[partition], p)
 	}
 	if len(live) > 0 {
 		b.publishLive(live)
 		refused = b.endChecks.hold(b, r, refused)
+	}
+	if endsTopic {
+		b.hurryLive()
 	}
 	for partition, ofPartition := range byPartition {
 		if len(ofPartition) == 0 {

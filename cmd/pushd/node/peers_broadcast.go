@@ -59,6 +59,7 @@ type broadcastQueue struct {
 	entries [][]byte // each holds one or more encoded events
 	bytes   int
 	pause   time.Duration // after a call that was not full
+	hurry   chan struct{} // ends one pause
 	batches bool          // the peer reads more than the first event of a call
 }
 
@@ -78,13 +79,28 @@ func (b *broadcaster) Broadcast(method uint8, events []byte) {
 		}
 		q := b.queues[n.ID]
 		if q == nil {
-			q = new(broadcastQueue)
+			q = &broadcastQueue{hurry: make(chan struct{}, 1)}
 			b.queues[n.ID] = q
 			go b.send(n.ID, method, q)
 		}
 		q.batches, q.pause = internode.BatchedBroadcasts.In(n.Protocols.Max), pause
 		q.entries, q.bytes = append(q.entries, events), q.bytes+len(events)+broadcastEntryBytes
 		b.trim(q, maxBroadcastBytes)
+	}
+}
+
+// HurryBroadcasts sends the queued events without their pause. It does not wait for them.
+func (b *broadcaster) HurryBroadcasts() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, q := range b.queues {
+		if len(q.entries) == 0 {
+			continue
+		}
+		select {
+		case q.hurry <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -131,7 +147,12 @@ func (b *broadcaster) send(node string, method uint8, q *broadcastQueue) {
 			b.trim(q, 0)
 			b.mu.Unlock()
 		}
-		time.Sleep(next - time.Since(b.began))
+		if left := next - time.Since(b.began); left > 0 {
+			select {
+			case <-time.After(left):
+			case <-q.hurry:
+			}
+		}
 	}
 }
 
