@@ -131,7 +131,7 @@ func (s *Service) retry(j *job) verdict {
 	return v
 }
 
-// standsForFailure reports whether a lease only repeats the failure that p records. An event cannot be published with a
+// standsForFailure reports whether a lease only repeats the failure that p records. The retry is published without a
 // delay, so its first lease counts that attempt and waits for the rest of the backoff.
 func (p *pending) standsForFailure(e *wire.LeasedEnvelope, now time.Time) bool {
 	return e.Attempt == 1 && (p.notBefore.After(now) || p.result == failed && e.MaxAttempts > 1)
