@@ -3,8 +3,6 @@ package raftstore
 import (
 	"context"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -64,14 +62,11 @@ func (g *Group) wouldWin(term uint64) bool {
 	})
 }
 
-// reachesMost reports whether a majority of the voters answers this replica, without counting the given nodes.
-func (g *Group) reachesMost(without ...string) bool {
+// reachesMost reports whether a majority of the voters answers this replica.
+func (g *Group) reachesMost() bool {
 	ctx, cancel := context.WithTimeout(g.transport.ctx, handoverLook)
 	defer cancel()
 	return g.most(ctx, func(r Replica) bool {
-		if slices.Contains(without, r.NodeID) {
-			return false
-		}
 		_, err := g.transport.who(ctx, r.NodeID)
 		return err == nil
 	})
@@ -128,21 +123,6 @@ func (m *mux) replaceLeaders(node string) {
 			m.spawn(func() { m.replaceLeader(p, node, rank, term) })
 		}
 	}
-}
-
-func (m *mux) challengeLeaders(node string) bool {
-	var challenged atomic.Bool
-	var wg sync.WaitGroup
-	for _, p := range m.allTransports() {
-		wg.Go(func() {
-			if rank, term, ok := p.rankAfter(node); ok && p.replica.reachesMost(node) {
-				challenged.Store(true)
-				m.spawn(func() { m.replaceLeader(p, node, rank, term) })
-			}
-		})
-	}
-	wg.Wait()
-	return challenged.Load()
 }
 
 func (m *mux) leads(node string) bool {

@@ -27,6 +27,7 @@ type groupTransport struct {
 	lead      replication
 
 	installing atomic.Bool // a snapshot is being installed, so the main loop of hashicorp/raft is busy
+	challenges challengeBackoff
 }
 
 var errNoMajority = errors.New("this replica cannot reach a quorum")

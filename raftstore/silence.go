@@ -24,5 +24,6 @@ func (s *Store) Leads(node string) bool { return s.mux.leads(node) }
 func (s *Store) ReplaceLeader(node string) { s.mux.replaceLeaders(node) }
 
 // ChallengeLeader is ReplaceLeader for a node that may go on leading. It spares the groups in which this node cannot reach a
-// quorum without it, where an election would only interrupt that leader. It reports whether any group remains.
+// quorum, where an election would only interrupt that leader. Repeated calls back off in each group where this node
+// loses. It reports whether this node stands in any group.
 func (s *Store) ChallengeLeader(node string) bool { return s.mux.challengeLeaders(node) }

@@ -14,12 +14,20 @@ import (
 
 const narrowPathBytes = 1400
 
-// narrowPaths drops large packets on the peer connections of some hosts. Heartbeats still pass.
-type narrowPaths struct{ hosts sync.Map }
+// narrowPaths drops large packets on the peer connections between some hosts. Heartbeats still pass.
+type narrowPaths struct{ pairs sync.Map }
 
-func (p *narrowPaths) affect(addr net.Addr) bool {
-	name, _, _ := net.SplitHostPort(addr.String())
-	_, ok := p.hosts.Load(name)
+func (p *narrowPaths) add(machine int, others ...int) {
+	for _, other := range others {
+		p.pairs.Store([2]string{host(machine), host(other)}, true)
+		p.pairs.Store([2]string{host(other), host(machine)}, true)
+	}
+}
+
+func (p *narrowPaths) affect(conn net.Conn) bool {
+	from, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+	to, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	_, ok := p.pairs.Load([2]string{from, to})
 	return ok
 }
 
@@ -49,7 +57,7 @@ type narrowConn struct {
 }
 
 func (c *narrowConn) Write(b []byte) (int, error) {
-	if len(b) > narrowPathBytes && (c.paths.affect(c.LocalAddr()) || c.paths.affect(c.RemoteAddr())) {
+	if len(b) > narrowPathBytes && c.paths.affect(c) {
 		c.stalled.Store(true)
 	}
 	if c.stalled.Load() {
@@ -71,64 +79,101 @@ func (l narrowListener) Accept() (net.Conn, error) {
 	return &narrowConn{Conn: conn, paths: l.paths}, nil
 }
 
-// startFiveOn starts five storage nodes. It returns a follower of partition 0, and a node without a replica of it.
-func (s *sim) startFiveOn(paths *narrowPaths, replicas int) (follower, bystander int) {
-	s.machines = make([]simMachine, 5)
-	s.adjust = func(c *Config) {
-		c.Replicas = replicas
-		paths.tap(c)
-	}
-	for i := range s.machines {
-		s.start(i)
-	}
-	time.Sleep(time.Minute)
-	for i := range s.machines {
-		if _, ok := s.node(i).probe().Replica(0); !ok {
-			bystander = i
-		} else if i != s.leader() {
-			follower = i
-		}
-	}
-	return follower, bystander
+// fiveNodes are storage nodes, by their first role in partition 0. Bystanders have no replica of it.
+type fiveNodes struct {
+	*sim
+	narrow                narrowPaths
+	firstLeader           int
+	followers, bystanders []int
 }
 
-func (s *sim) publishLarge(i int) error {
-	_, err := s.node(i).broker.Publish(s.Context(), &protocol.Publish{Event: protocol.Event{Topic: s.topicOf(0), Data: make([]byte, 2*narrowPathBytes)}})
+func inFiveNodes(t *testing.T, replicas int, test func(*fiveNodes)) {
+	inSim(t, func(_ *testing.T, s *sim) {
+		f := &fiveNodes{sim: s}
+		s.machines = make([]simMachine, 5)
+		s.adjust = func(c *Config) {
+			c.Replicas = replicas
+			f.narrow.tap(c)
+		}
+		for i := range s.machines {
+			s.start(i)
+		}
+		time.Sleep(time.Minute)
+		f.firstLeader = s.leader()
+		for i := range s.machines {
+			if _, ok := s.node(i).probe().Replica(0); !ok {
+				f.bystanders = append(f.bystanders, i)
+			} else if i != f.firstLeader {
+				f.followers = append(f.followers, i)
+			}
+		}
+		test(f)
+	})
+}
+
+func (f *fiveNodes) closePorts(callers, called []int) {
+	for _, from := range callers {
+		for _, to := range called {
+			site{sim: f.sim}.ClosePeerPort(from, to)
+		}
+	}
+}
+
+func (f *fiveNodes) publishLarge(i int) error {
+	_, err := f.node(i).broker.Publish(f.Context(), &protocol.Publish{Event: protocol.Event{Topic: f.topicOf(0), Data: make([]byte, 2*narrowPathBytes)}})
 	return err
 }
 
 func TestALeaderThatLosesLargePacketsIsDeposedBesideAnotherFault(t *testing.T) {
-	for name, strike := range map[string]func(s *sim, bystander, other int){
-		"none":                         func(*sim, int, int) {},
-		"a bystander cannot call":      func(s *sim, bystander, other int) { site{sim: s}.ClosePeerPort(bystander, other) },
-		"a bystander cannot be called": func(s *sim, bystander, other int) { site{sim: s}.ClosePeerPort(other, bystander) },
+	for name, strike := range map[string]func(*fiveNodes){
+		"none":                         func(*fiveNodes) {},
+		"a bystander cannot call":      func(f *fiveNodes) { f.closePorts(f.bystanders[:1], f.up()) },
+		"a bystander cannot be called": func(f *fiveNodes) { f.closePorts(f.up(), f.bystanders[:1]) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inSim(t, func(_ *testing.T, s *sim) {
-				var paths narrowPaths
-				follower, bystander := s.startFiveOn(&paths, 3)
-				for other := range s.machines {
-					strike(s, bystander, other)
-				}
+			inFiveNodes(t, 3, func(f *fiveNodes) {
+				strike(f)
 				time.Sleep(10 * time.Second)
-				paths.hosts.Store(host(s.leader()), true)
-				s.wantElectionsToEnd()
-				s.wrong(s.publishLarge(follower))
+				f.narrow.add(f.firstLeader, f.up()...)
+				f.wantElectionsToEnd()
+				f.wrong(f.publishLarge(f.followers[0]))
 			})
 		})
 	}
 }
 
-func TestAReplicaThatNeedsItsVoteDeposesNoLeader(t *testing.T) {
-	inSim(t, func(t *testing.T, s *sim) {
-		var paths narrowPaths
-		s.startFiveOn(&paths, 2)
-		leader := s.leader()
-		paths.hosts.Store(host(leader), true)
-		// This leaves the leader with the longer log, so it votes for no other replica.
-		if err := s.publishLarge(leader); protocol.CodeOf(err) != protocol.OutcomeUnknown {
-			t.Fatalf("got %v, want a large event that is appended but not committed", err)
-		}
-		s.wantElectionsToEnd()
-	})
+// In each case a follower misses a large entry that the other voters have, so it cannot win.
+func TestAFollowerThatLosesItsElectionsBacksOff(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas int
+		strike   func(*fiveNodes)
+	}{
+		"it needs the leader's vote": {2, func(f *fiveNodes) { f.narrow.add(f.firstLeader, f.up()...) }},
+		"two voters share the path": {3, func(f *fiveNodes) {
+			for _, i := range []int{f.firstLeader, f.followers[1]} {
+				f.narrow.add(i, f.followers[0], f.bystanders[0], f.bystanders[1])
+			}
+		}},
+		"the third voter cannot call": {3, func(f *fiveNodes) {
+			f.narrow.add(f.firstLeader, f.followers[0], f.bystanders[0], f.bystanders[1])
+			f.closePorts(f.followers[1:], f.up())
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFiveNodes(t, c.replicas, func(f *fiveNodes) {
+				c.strike(f)
+				if err := f.publishLarge(f.firstLeader); protocol.CodeOf(err) != protocol.OutcomeUnknown {
+					f.wrong(err)
+				}
+				time.Sleep(2 * time.Minute)
+				r, _ := f.node(f.firstLeader).probe().Replica(0)
+				before := r.Term()
+				time.Sleep(time.Minute)
+				// A challenge takes a term, and the leader needs one or more to return.
+				if got := r.Term() - before; got > 10 {
+					f.Errorf("got %d terms in a minute, want at most 10", got)
+				}
+			})
+		})
+	}
 }

@@ -1,0 +1,49 @@
+package raftstore
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	maxChallengePause = time.Minute
+	challengeLapse    = 10 * time.Second // without a request, after which the next one concerns a new fault
+)
+
+func (m *mux) challengeLeaders(node string) bool {
+	var challenged atomic.Bool
+	var wg sync.WaitGroup
+	for _, p := range m.allTransports() {
+		wg.Go(func() {
+			if rank, term, ok := p.rankAfter(node); ok && p.replica.reachesMost() && p.challenges.allow(time.Now()) {
+				challenged.Store(true)
+				m.spawn(func() { m.replaceLeader(p, node, rank, term) })
+			}
+		})
+	}
+	wg.Wait()
+	return challenged.Load()
+}
+
+// challengeBackoff spaces the challenges of a replica that keeps losing, also to leaders that take turns. The replica cannot
+// ask whether it would win, because voters refuse pre-votes while they have a leader.
+type challengeBackoff struct {
+	mu                     sync.Mutex
+	began, requested, next time.Time
+}
+
+// allow reports whether a challenge may go ahead. The pause after it is half the time since the first one.
+func (b *challengeBackoff) allow(now time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if now.Sub(b.requested) > challengeLapse {
+		b.began, b.next = now, now
+	}
+	b.requested = now
+	if now.Before(b.next) {
+		return false
+	}
+	b.next = now.Add(min(now.Sub(b.began)/2, maxChallengePause))
+	return true
+}
