@@ -168,7 +168,7 @@ func (c *Cluster) Recall(n Node) {
 	recalled := known && !seen && n.ID != c.self.ID
 	if recalled {
 		n.GossipAddr, n.ClusterID, n.Started = last.Addr, c.self.ClusterID, time.Unix(0, 0)
-		n.Protocols = peer.Protocols{Min: 1, Max: cmp.Or(last.Speaks, peer.VersionForgets)}
+		n.Protocols = peer.Protocols{Min: 1, Max: last.newestProtocol()}
 		c.downLocked(n, time.Now())
 	}
 	c.mu.Unlock()
@@ -180,7 +180,11 @@ func (c *Cluster) Recall(n Node) {
 // Forget frees the name of a node that will not return. Others may still gossip
 // it, so call Forget again until they have forgotten it, too.
 func (c *Cluster) Forget(id string) {
-	if n, ok := c.Node(id); ok && !n.State.Alive() {
+	n, ok := c.Node(id)
+	if !ok {
+		n, ok = c.LastKnown(id)
+	}
+	if ok && !n.State.Alive() {
 		c.forget(id)
 		c.speak() // it may have been the last node of an older release
 	}
@@ -190,12 +194,13 @@ func (c *Cluster) Forget(id string) {
 // those of members. isMember must not call the cluster.
 func (c *Cluster) ForgetUnseen(isMember func(id string) bool) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	for id := range c.known {
 		if _, seen := c.nodes[id]; !seen && !isMember(id) {
 			delete(c.known, id)
 		}
 	}
+	c.mu.Unlock()
+	c.speak() // one may have been the last node of an older release
 }
 
 // nameIsFree refuses a node whose name another one, alive or dead, had first.

@@ -1,11 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
 	"net"
 	"os"
+
+	"github.com/pushd/pushd/cluster/peer"
 )
 
 // resolveSeed returns all addresses of a seed. A name that can't be resolved
@@ -36,6 +39,9 @@ type knownNode struct {
 	Name   string `json:"name"`
 	Speaks uint8  `json:"speaks,omitempty"` // the newest version of the protocol that it understands; 0: as release 1
 }
+
+// newestProtocol returns the newest protocol version that the node understands.
+func (k *knownNode) newestProtocol() uint8 { return cmp.Or(k.Speaks, peer.VersionForgets) }
 
 // UnmarshalJSON also accepts a plain address, as the first release wrote it.
 func (k *knownNode) UnmarshalJSON(text []byte) error {

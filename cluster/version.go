@@ -1,11 +1,8 @@
 package cluster
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-
-	"github.com/pushd/pushd/cluster/peer"
 )
 
 // ErrTooFarApart says that two nodes have no version of the protocol in common.
@@ -54,9 +51,9 @@ func (c *Cluster) misunderstood(n Node) (other Node, ok bool) {
 }
 
 // speak switches to the newest version that all nodes understand, including
-// those that are gone and may return. A newcomer does not know all members yet,
-// so it speaks no newer version than the others do, or than all that it knew
-// before its restart.
+// those that are gone and may return, and those that it knows only from before
+// its restart. A newcomer does not know all members yet, so it speaks no newer
+// version than the others do, or than it did at its start.
 func (c *Cluster) speak() {
 	c.mu.Lock()
 	p := c.self.Protocols
@@ -72,6 +69,11 @@ func (c *Cluster) speak() {
 	}
 	for _, n := range c.nodes {
 		newest = min(newest, n.Protocols.Max)
+	}
+	for id, n := range c.known {
+		if _, seen := c.nodes[id]; !seen && !c.nameHeld(n.Name) { // else it has a successor
+			newest = min(newest, n.newestProtocol())
+		}
 	}
 	p.Speaks = max(p.Min, min(newest, p.Max))
 	c.self.Protocols = p
@@ -90,7 +92,7 @@ func (c *Cluster) spokenBefore() uint8 {
 	}
 	newest := c.self.Protocols.Max
 	for _, n := range c.known {
-		newest = min(newest, cmp.Or(n.Speaks, peer.VersionForgets))
+		newest = min(newest, n.newestProtocol())
 	}
 	return max(newest, c.self.Protocols.Min)
 }

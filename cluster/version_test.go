@@ -50,6 +50,14 @@ func (w *world) mustStartVersion(i int, lowest, highest uint8) *Cluster {
 	return c
 }
 
+// startRemembering starts node i, which keeps its list of members in dir.
+func (w *world) startRemembering(dir string, i int, highest uint8) *Cluster {
+	w.Helper()
+	o := w.options(i)
+	o.ClusterID, o.KnownPath, o.Protocols = "c", filepath.Join(dir, o.ID), peer.Protocols{Min: 1, Max: highest}
+	return w.mustStart(i, o)
+}
+
 func wantSpoken(w *world, want uint8, all ...*Cluster) {
 	w.Helper()
 	w.within(10*time.Second, "all speak one version, and know it of each other", func() bool {
@@ -84,11 +92,7 @@ func TestTwoVersionsSideBySideSpeakTheOlderUntilAllAreUpgraded(t *testing.T) {
 func TestAnOldNodeThatIsDownIsRememberedOverARestartOfTheOthers(t *testing.T) {
 	inWorld(t, func(w *world) {
 		dir := t.TempDir()
-		start := func(i int, newest uint8) *Cluster {
-			o := w.options(i)
-			o.ClusterID, o.KnownPath, o.Protocols = "c", filepath.Join(dir, o.ID), peer.Protocols{Min: 1, Max: newest}
-			return w.mustStart(i, o)
-		}
+		start := func(i int, newest uint8) *Cluster { return w.startRemembering(dir, i, newest) }
 		all := []*Cluster{start(1, 4), start(2, 4), start(3, 3)}
 		w.within(10*time.Second, "all see all alive", func() bool { return allAlive(all) })
 		for _, c := range all {
@@ -108,6 +112,31 @@ func TestAnOldNodeThatIsDownIsRememberedOverARestartOfTheOthers(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAnOldNodeThatWasNotSeenSinceARestartCountsUntilItIsForgotten(t *testing.T) {
+	for name, forget := range map[string]func(*Cluster){
+		"Forget":       func(c *Cluster) { c.Forget("id-03") },
+		"ForgetUnseen": func(c *Cluster) { c.ForgetUnseen(func(id string) bool { return id != "id-03" }) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				dir := t.TempDir()
+				all := []*Cluster{w.startRemembering(dir, 1, 4), w.startRemembering(dir, 2, 4), w.startRemembering(dir, 3, 3)}
+				w.waitAlive(10*time.Second, all...)
+				for _, c := range all {
+					_ = c.Close()
+				}
+				all = []*Cluster{w.startRemembering(dir, 1, 4), w.startRemembering(dir, 2, 4)}
+				time.Sleep(time.Minute)
+				wantSpoken(w, 3, all...)
+				for _, c := range all {
+					forget(c)
+				}
+				wantSpoken(w, 4, all...)
+			})
+		})
+	}
 }
 
 func TestANodeWhoseVersionIsTooFarAwayIsRefusedInWordsOnBothSides(t *testing.T) {

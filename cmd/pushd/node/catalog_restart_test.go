@@ -77,13 +77,15 @@ func TestNodesThatRestartWhileAnOlderOneIsDownWriteNoNewFormat(t *testing.T) {
 		for _, i := range s.up() {
 			s.Crash(i)
 		}
-		s.Start(0)
-		s.Start(simFounders)
-		time.Sleep(20 * time.Second)
-		s.Start(1)
-		for range 1000 {
-			if time.Sleep(10 * time.Millisecond); len(s.node(0).control.Partitions()) > 0 && s.node(0).catalog.CaughtUp() && s.node(0).control.Supports(internode.VersionedCatalog) {
-				t.Fatal("got an upgraded cluster while a member is not")
+		for _, started := range []int{0, simFounders, 1} {
+			s.Start(started)
+			for range 2000 {
+				time.Sleep(10 * time.Millisecond)
+				for _, i := range s.up() {
+					if s.node(i).control.Supports(internode.VersionedCatalog) {
+						t.Fatalf("%s reports an upgraded cluster while a member is not", s.name(i))
+					}
+				}
 			}
 		}
 		s.adjust = nil
