@@ -140,7 +140,7 @@ func newCluster(o Options, stop context.CancelFunc) *Cluster {
 	c.options.host, c.seeds = cmp.Or(o.host, systemNetwork()), newJoinList(c)
 	c.saved = maps.Clone(c.known)
 	c.spoken = c.spokenBefore()
-	c.self.Protocols.Speaks = c.spoken
+	c.self.Protocols.Speaks, c.self.ceiling = c.spoken, c.ceilingLocked()
 	c.self.settled = len(o.Seeds) == 0 && len(c.known) == 0 && o.ClusterID != "" // a founder is nobody's newcomer
 	c.events.ready = make(chan struct{}, 1)
 	return c

@@ -199,6 +199,9 @@ func (c *Cluster) ForgetUnseen(isMember func(id string) bool) {
 			delete(c.known, id)
 		}
 	}
+	if len(c.nodes) == 0 && len(c.known) == 0 { // the only member never settles
+		c.spoken = c.self.Protocols.Max
+	}
 	c.mu.Unlock()
 	c.speak() // one may have been the last node of an older release
 }

@@ -50,23 +50,43 @@ func (c *Cluster) misunderstood(n Node) (other Node, ok bool) {
 	return Node{}, true
 }
 
-// speak switches to the newest version that all nodes understand, including
-// those that are gone and may return, and those that it knows only from before
-// its restart. A newcomer does not know all members yet, so it speaks no newer
-// version than the others do, or than it did at its start.
+// speak switches to the newest version that all nodes understand. A newcomer
+// does not know all members yet, so it speaks no newer version than the others
+// do, or than it did at its start.
 func (c *Cluster) speak() {
 	c.mu.Lock()
+	before := c.self
 	p := c.self.Protocols
-	before := p.Speaks
-	newest := c.spoken
+	newest, kept := c.spoken, p.Min
 	if c.self.settled {
-		newest = p.Max
+		newest, kept = p.Max, p.Speaks // another node's ceiling may be stale, so it only prevents a rise
 	}
 	for _, n := range c.nodes {
 		if n.settled {
 			newest = max(newest, n.Protocols.Speaks)
 		}
 	}
+	for _, n := range c.nodes {
+		if n.State.Alive() && n.ceiling != 0 {
+			newest = min(newest, max(kept, n.ceiling))
+		}
+	}
+	ceiling := c.ceilingLocked()
+	p.Speaks = max(p.Min, min(newest, ceiling))
+	c.self.Protocols, c.self.ceiling = p, ceiling
+	c.mu.Unlock()
+	if p != before.Protocols {
+		c.log.Info("protocol between nodes changed", "from", before.Protocols.Speaks, "to", p.Speaks)
+	}
+	if p != before.Protocols || ceiling != before.ceiling {
+		c.announce(noWait)
+	}
+}
+
+// ceilingLocked returns the newest version that all nodes understand, including those that are gone and may return,
+// and those known only from before the start. It ignores their ceilings, or two nodes would hold each other down.
+func (c *Cluster) ceilingLocked() uint8 {
+	newest := c.self.Protocols.Max
 	for _, n := range c.nodes {
 		newest = min(newest, n.Protocols.Max)
 	}
@@ -75,13 +95,7 @@ func (c *Cluster) speak() {
 			newest = min(newest, n.newestProtocol())
 		}
 	}
-	p.Speaks = max(p.Min, min(newest, p.Max))
-	c.self.Protocols = p
-	c.mu.Unlock()
-	if p.Speaks != before {
-		c.log.Info("protocol between nodes changed", "from", before, "to", p.Speaks)
-		c.announce(noWait)
-	}
+	return newest
 }
 
 // spokenBefore returns the newest version that this node and all that it knew last
@@ -90,9 +104,5 @@ func (c *Cluster) spokenBefore() uint8 {
 	if len(c.known) == 0 {
 		return c.self.Protocols.Min
 	}
-	newest := c.self.Protocols.Max
-	for _, n := range c.known {
-		newest = min(newest, n.newestProtocol())
-	}
-	return max(newest, c.self.Protocols.Min)
+	return max(c.ceilingLocked(), c.self.Protocols.Min)
 }
