@@ -269,7 +269,13 @@ func TestARateLimitedDeviceDoesNotStopTheRetriesOfItsService(t *testing.T) {
 		w.reply("a.test/noisy", pushReply{status: 429, retryAfter: "3600"})
 		w.reply("a.test/ann", pushReply{status: 502}, pushReply{})
 		w.flood(2200, "users.noisy")
-		w.within(10*time.Second, "the first attempts", func() bool { return len(w.received("a.test/noisy")) == 2200 })
+		// The number of requests varies, because a message that finds no free slot becomes a retry without one.
+		w.within(10*time.Second, "all messages waiting for a retry", func() bool {
+			var retries protocol.Consumer
+			time.Sleep(500 * time.Millisecond) // the node creates the consumer
+			w.get("/v1/consumers/webpush-retry", &retries)
+			return retries.Lag.Events == 2200
+		})
 		time.Sleep(time.Second)
 		w.notify("users.ann", "hi", "")
 		w.within(5*time.Second, "the retry", func() bool { return len(w.received("a.test/ann")) == 2 })
