@@ -80,6 +80,7 @@ type Cluster struct {
 
 	payload atomic.Pointer[Payload] // nil: nothing else is gossiped
 	spoken  uint8                   // see spokenBefore
+	hadList bool                    // known was not empty at the start
 	saved   map[string]knownNode    // the content of Options.KnownPath; belongs to workEvents
 
 	mu         sync.Mutex // guards what follows
@@ -139,7 +140,7 @@ func newCluster(o Options, stop context.CancelFunc) *Cluster {
 	c.self.bootstraps = o.Bootstrap && o.ClusterID == ""
 	c.options.host, c.seeds = cmp.Or(o.host, systemNetwork()), newJoinList(c)
 	c.saved = maps.Clone(c.known)
-	c.spoken = c.spokenBefore()
+	c.spoken, c.hadList = c.spokenBefore(), len(c.known) > 0
 	c.self.Protocols.Speaks, c.self.ceiling = c.spoken, c.ceilingLocked()
 	c.self.settled = len(o.Seeds) == 0 && len(c.known) == 0 && o.ClusterID != "" // a founder is nobody's newcomer
 	c.events.ready = make(chan struct{}, 1)

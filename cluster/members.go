@@ -199,7 +199,7 @@ func (c *Cluster) ForgetUnseen(isMember func(id string) bool) {
 			delete(c.known, id)
 		}
 	}
-	if len(c.nodes) == 0 && len(c.known) == 0 { // the only member never settles
+	if c.hadList && len(c.nodes) == 0 && len(c.known) == 0 { // the last member never settles
 		c.spoken = c.self.Protocols.Max
 	}
 	c.mu.Unlock()

@@ -186,3 +186,11 @@ func TestANodeIsRefusedIfAnyMemberDoesNotUnderstandIt(t *testing.T) {
 		w.wantNoFatal(all...)
 	})
 }
+
+func TestANodeThatLostItsListOfMembersDoesNotAssumeThatItIsAlone(t *testing.T) {
+	inWorld(t, func(w *world) {
+		c := w.startRemembering(t.TempDir(), 2, 4)
+		c.ForgetUnseen(func(string) bool { return true })
+		wantSpoken(w, 1, c)
+	})
+}

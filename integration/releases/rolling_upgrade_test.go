@@ -29,7 +29,7 @@ func TestARollingUpgradeUnderLoadLosesNothingAndRepeatsNothing(t *testing.T) {
 		if said := p.Stderr.String(); step < 2 && strings.Contains(said, "protocol between nodes changed") {
 			t.Errorf("%s speaks the new version while %s does not understand it:\n%s", p.Name, nodes[2].Name, said)
 		}
-		if step == 2 { // the last one speaks it from its start
+		if step == 2 {
 			nodes[0].WaitSaid(`"protocol between nodes changed","from":1,"to":2`)
 			nodes[1].WaitSaid(`"protocol between nodes changed","from":1,"to":2`)
 		}
