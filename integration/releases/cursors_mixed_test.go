@@ -65,6 +65,7 @@ func checkMixedPair(t *testing.T, program string, old int) {
 	want(nodes, "-1", "&topic=t.*", 40)
 	want(nodes[1:], "-1", "&topic=t.*", 40)
 	harness.WantEphemeralBurst(t, nodes[1-old], nodes[old], 3, 20, client.SSE)
+	nodes[old].WaitState(nodes[1-old].Name, "alive") // ephemeral events skip a node whose return is not gossiped yet
 	harness.WantEphemeralBurst(t, nodes[old], nodes[1-old], 1, 1, client.SSE)
 	upgrade(nodes[old])
 	var cursor string
