@@ -57,7 +57,7 @@ func (f *fakeConsumer) serve(w http.ResponseWriter, r *http.Request) {
 	} else if body.Release {
 		action = "release"
 	}
-	time.Sleep(10 * time.Millisecond)
+	sleep(r.Context(), 10*time.Millisecond) // an abandoned request must not outlive the test
 	f.mu.Lock()
 	f.batches++
 	results := make([]wire.SettleResult, len(body.Receipts))
