@@ -234,8 +234,12 @@ func (l *link) roundTrip(ctx context.Context, timeout time.Duration, build func(
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return peerFrame{}, ErrClosed
 		}
+		silence := timeout
+		if s.read.age() >= timeout {
+			silence /= 2 // the path has failed, but a frame that was in flight may have reached the other connection
+		}
 		for _, of := range []purpose{purposeControl, purposeData} {
-			if s := l.mux.link(l.node, of).connected(); s != nil && s.read.age() >= timeout {
+			if s := l.mux.link(l.node, of).connected(); s != nil && s.read.age() >= silence {
 				s.fail(errNoAnswer)
 			}
 		}
