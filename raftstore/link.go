@@ -207,8 +207,8 @@ func (s *session) forget(request uint64) bool {
 
 var errNoAnswer = errors.New("timed out waiting for a response")
 
-// roundTrip sends a request and waits for the answer. After a time-out, it closes each connection to the node that was
-// silent all the time: a new one works long before TCP sends again over the old one, and it may take another route.
+// roundTrip sends a request and waits for the answer. After a time-out, it closes each connection to the node that has
+// fallen silent: a new one works long before TCP sends again over the old one, and it may take another route.
 func (l *link) roundTrip(ctx context.Context, timeout time.Duration, build func(dst []byte, request uint64) []byte) (peerFrame, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -235,7 +235,7 @@ func (l *link) roundTrip(ctx context.Context, timeout time.Duration, build func(
 			return peerFrame{}, ErrClosed
 		}
 		silence := timeout
-		if s.read.age() >= timeout {
+		if l.purpose == purposeControl && s.read.age() >= timeout {
 			silence /= 2 // the path has failed, but a frame that was in flight may have reached the other connection
 		}
 		for _, of := range []purpose{purposeControl, purposeData} {
