@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"maps"
 	"net"
 	"path/filepath"
 	"time"
@@ -64,12 +65,15 @@ func (s *sim) snapshotGroups() {
 func (s *sim) restartCutOff(i int) {
 	s.witness.DeleteAfterSnapshot(i) // an erasure may have replaced the first snapshots
 	s.Note("%s: restart while cut off", s.name(i))
+	hasReplicas := func() bool { return len(maps.Collect(s.node(i).probe().Replicas())) > 0 }
+	reopens := hasReplicas() && (i != s.frail || !s.damaged) // a node that finds its log damaged starts empty
 	s.Crash(i)
 	s.net.Cut([]string{host(i)}, s.others(i))
 	s.Start(i)
-	known := clock.Reading{State: clock.Known, Time: time.Now(), At: time.Now()}
+	known := clock.Reading{State: clock.Known, Storage: true, Time: time.Now(), At: time.Now()}
 	s.node(i).clock.Settle([]clock.Reading{known}, 0) // just before the cut, so that it opens its partitions
-	time.Sleep(time.Second)
+	s.within(10*time.Second, "open partitions on the node that is cut off", func() bool { return !reopens || hasReplicas() })
+	time.Sleep(catalogWait) // for which it accepts no connection
 	s.witness.Visit(i)
 	time.Sleep(time.Second)
 	s.Heal()
