@@ -126,7 +126,8 @@ func (m *membership) deadVoter(g *raftstore.Group) string {
 }
 
 // removeOne removes one unwanted replica after all wanted ones vote, replicas
-// without a vote first. A leader hands over before it is removed.
+// without a vote first. Before a leader is removed, it hands over to the first
+// wanted voter that has caught up, since the preferred one may be down.
 func (m *membership) removeOne(ctx context.Context, want wantedReplicas, voting int) bool {
 	if voting < min(want.voters, len(want.nodes)) {
 		return false
@@ -142,7 +143,9 @@ func (m *membership) removeOne(ctx context.Context, want wantedReplicas, voting 
 	}
 	id := extra[max(0, slices.IndexFunc(extra, func(r raftstore.Replica) bool { return !r.Voter }))].NodeID
 	if id == m.dir.NodeID {
-		return m.change(ctx, want.group, "hand over", want.nodes[0], want.transfer)
+		voters := want.nodes[:voting]
+		at := slices.IndexFunc(voters, func(id string) bool { return caughtUp(want.group, id) })
+		return at >= 0 && m.change(ctx, want.group, "hand over", voters[at], want.transfer)
 	}
 	return m.change(ctx, want.group, "remove replica", id, want.group.Remove)
 }
