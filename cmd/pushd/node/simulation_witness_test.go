@@ -2,9 +2,9 @@ package node
 
 import (
 	"context"
-	"maps"
 	"net"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/pushd/pushd/cmd/pushd/internal/clock"
@@ -65,19 +65,28 @@ func (s *sim) snapshotGroups() {
 func (s *sim) restartCutOff(i int) {
 	s.witness.DeleteAfterSnapshot(i) // an erasure may have replaced the first snapshots
 	s.Note("%s: restart while cut off", s.name(i))
-	hasReplicas := func() bool { return len(maps.Collect(s.node(i).probe().Replicas())) > 0 }
-	reopens := hasReplicas() && (i != s.frail || !s.damaged) // a node that finds its log damaged starts empty
 	s.Crash(i)
 	s.net.Cut([]string{host(i)}, s.others(i))
 	s.Start(i)
 	known := clock.Reading{State: clock.Known, Storage: true, Time: time.Now(), At: time.Now()}
 	s.node(i).clock.Settle([]clock.Reading{known}, 0) // just before the cut, so that it opens its partitions
-	s.within(10*time.Second, "open partitions on the node that is cut off", func() bool { return !reopens || hasReplicas() })
+	s.within(10*time.Second, "open partitions on the node that is cut off", func() bool { return hasOpenedPartitions(s.node(i)) })
 	time.Sleep(catalogWait) // for which it accepts no connection
 	s.witness.Visit(i)
 	time.Sleep(time.Second)
 	s.Heal()
 	s.within(time.Minute, "the cluster whole after the restart", s.whole)
+}
+
+// hasOpenedPartitions reports whether a node has opened all that its catalog assigns to it. A node that finds its log damaged
+// starts without a catalog.
+func hasOpenedPartitions(n *Node) bool {
+	for p, replicas := range n.catalog.Current().Partitions {
+		if _, open := n.probe().Replica(uint16(p)); !open && slices.Contains(replicas, n.dir.NodeID) {
+			return false
+		}
+	}
+	return true
 }
 
 // sometimesBackUp takes a backup through a node that a fault is about to strike: during the fault, or soon after it.
