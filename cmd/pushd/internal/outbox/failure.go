@@ -41,7 +41,7 @@ func asSettingsError(err error) error {
 	case e.Code == "42P01", e.Code == "42703":
 		return fmt.Errorf("%w\n'pushctl relay postgres --print-schema' prints the table's definition", err)
 	case e.Code == "42501":
-		return fmt.Errorf("%w\nthe relay needs SELECT, UPDATE and DELETE on all rows of the table", err)
+		return fmt.Errorf("%w\nthe relay needs SELECT, UPDATE and DELETE on all rows of the table, and USAGE on its schema", err)
 	}
 	return err
 }
