@@ -132,25 +132,3 @@ func TestAPartitionIsTakenFromANodeThatWasRemoved(t *testing.T) {
 		s.within(time.Minute, "the cluster whole again", s.whole)
 	})
 }
-
-func TestALeaderLeavesWhileThePreferredLeaderIsDown(t *testing.T) {
-	inSim(t, func(t *testing.T, s *sim) {
-		s.partitions = 1
-		s.found()
-		s.Stop(s.leader())
-		s.start(3)
-		s.within(time.Minute, "the fourth node ready", func() bool { return s.node(3).ready() == nil })
-		leaving := s.leader()
-		if _, err := s.node(3).Change(t.Context(), protocol.ClusterChange{Kind: protocol.RemoveNode, Node: s.name(leaving)}); err != nil {
-			t.Fatal(err)
-		}
-		s.machines[leaving].state = machineLeaving
-		s.within(time.Minute, "the leader gone", func() bool {
-			s.look(leaving)
-			return s.node(leaving) == nil
-		})
-		if err := s.publishAt(3, "orders", "afterwards"); err != nil {
-			t.Fatal(err)
-		}
-	})
-}

@@ -134,8 +134,8 @@ func holdsNothing(current *catalog.Catalog, reports []report, id string) bool {
 // because a leader can't remove itself and report that.
 func (l *catalogLeader) handOver(ctx context.Context, gone map[string]bool) bool {
 	for _, r := range l.group.Replicas() {
-		if r.Voter && !gone[r.NodeID] && caughtUp(l.group, r.NodeID) {
-			return l.change(ctx, l.group, "hand over", r.NodeID, l.group.TransferLeadership)
+		if r.Voter && !gone[r.NodeID] && caughtUp(l.group, r.NodeID) && l.change(ctx, l.group, "hand over", r.NodeID, l.group.TransferLeadership) {
+			return true
 		}
 	}
 	return false

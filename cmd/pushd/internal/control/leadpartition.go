@@ -36,7 +36,8 @@ func (n *Controller) leadPartition(ctx context.Context, p uint16, r *replica) {
 	}
 	mayAdd := func(id string) bool { return !r.releases.recent(id) }
 	confirmed := func() bool { return n.confirmCatalog(ctx) && slices.Equal(want, n.catalog.Current().Partitions[p]) }
-	if !n.converge(ctx, wantedReplicas{r.Group, want, len(want), mayAdd, n.transfer(r.Group), confirmed}) {
+	fit := func(id string) bool { return n.maySucceed(r.Group, id, []string{n.dir.NodeID}) && n.hasRoom(ctx, id) }
+	if !n.converge(ctx, wantedReplicas{r.Group, want, len(want), mayAdd, n.transfer(r.Group), confirmed, fit}) {
 		n.preferLeader(ctx, p, r.Group, want)
 	}
 }

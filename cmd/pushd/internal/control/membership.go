@@ -56,6 +56,7 @@ type wantedReplicas struct {
 	mayAdd    func(id string) bool                       // nil: each that is reachable
 	transfer  func(ctx context.Context, to string) error // hands the leadership over
 	confirmed func() bool                                // whether nodes is what the current catalog says; nil: it is
+	fit       func(id string) bool                       // whether a node would keep the leadership; nil: each would
 }
 
 // converge makes one change: it adds learners first, then votes for those that
@@ -126,8 +127,7 @@ func (m *membership) deadVoter(g *raftstore.Group) string {
 }
 
 // removeOne removes one unwanted replica after all wanted ones vote, replicas
-// without a vote first. Before a leader is removed, it hands over to the first
-// wanted voter that has caught up, since the preferred one may be down.
+// without a vote first. A leader hands over before it is removed.
 func (m *membership) removeOne(ctx context.Context, want wantedReplicas, voting int) bool {
 	if voting < min(want.voters, len(want.nodes)) {
 		return false
@@ -143,11 +143,20 @@ func (m *membership) removeOne(ctx context.Context, want wantedReplicas, voting 
 	}
 	id := extra[max(0, slices.IndexFunc(extra, func(r raftstore.Replica) bool { return !r.Voter }))].NodeID
 	if id == m.dir.NodeID {
-		voters := want.nodes[:voting]
-		at := slices.IndexFunc(voters, func(id string) bool { return caughtUp(want.group, id) })
-		return at >= 0 && m.change(ctx, want.group, "hand over", voters[at], want.transfer)
+		return m.resign(ctx, want, want.nodes[:voting])
 	}
 	return m.change(ctx, want.group, "remove replica", id, want.group.Remove)
+}
+
+// resign hands a group to the first of some voters that can lead it. If none can, as when load keeps all of them behind,
+// the voter with the most entries takes over.
+func (m *membership) resign(ctx context.Context, want wantedReplicas, voters []string) bool {
+	for _, id := range voters {
+		if caughtUp(want.group, id) && (want.fit == nil || want.fit(id)) && m.change(ctx, want.group, "hand over", id, want.transfer) {
+			return true
+		}
+	}
+	return m.change(ctx, want.group, "hand over", "", want.transfer)
 }
 
 // demoteOne takes one surplus vote, once all wanted voters vote and respond. A leader hands over first.
