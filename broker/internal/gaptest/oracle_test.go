@@ -251,7 +251,7 @@ func (o *oracle) checkStart(g *protocol.Gap, l *ledger, e *epoch) {
 func (o *oracle) receiveUnknownGap(g *protocol.Gap) {
 	switch l := o.ledger(g.Topic); {
 	case g.Reason == protocol.GapDeleted && o.notices && l != nil && slices.ContainsFunc(o.truth.epochs[g.Topic], func(e *epoch) bool {
-		return e.purged || e.deleted > l.from || e.deleted > 0 && (o.imprecise || o.crossesLostQuorum(l)) || o.hasErasedOffset(l, g.Topic)
+		return e.purged || e.deleted > l.from || e.deleted > 0 && (o.imprecise || o.crossesLostQuorum(l))
 	}):
 		return
 	case g.Reason == protocol.GapExpired && o.truth.doubtful:

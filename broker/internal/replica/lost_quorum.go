@@ -54,3 +54,20 @@ func (p *Replica) gapsOfLostQuorum(q *Query, upTo uint64) (gaps []Gap) {
 	}
 	return gaps
 }
+
+// recreationBeforeLostQuorum returns the deletion notice of a topic that was created again between a subscriber's position
+// and the lost quorum. Elsewhere, the subscriber infers it when the offsets restart. Here, an earlier lost quorum could
+// have restarted them too. p.mu is held.
+func (p *Replica) recreationBeforeLostQuorum(t *topics.Topic, q *Query, upTo uint64) []Gap {
+	epochs := t.DeletedEpochs()
+	if !q.Deletions || len(epochs) == 0 || t.Epoch <= q.After || t.Epoch > p.lostQuorum {
+		return nil
+	}
+	last := epochs[len(epochs)-1]
+	ended, _ := last.End()
+	at := max(ended, q.After+1) // the epoch of a topic that was empty ends before its deletion
+	if seen, _ := q.Scope.Seen(t.Name); seen == 0 || last.Reason != protocol.GapDeleted || at > upTo {
+		return nil
+	}
+	return []Gap{{Topic: t.Name, Reason: protocol.GapDeleted, At: at, Until: at, Ended: at}}
+}
