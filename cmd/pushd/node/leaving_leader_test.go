@@ -1,10 +1,12 @@
 package node
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/raftstore"
 )
 
 func TestALeaderLeavesWhileThePreferredLeaderCannotLead(t *testing.T) {
@@ -49,4 +51,39 @@ func TestALeaderLeavesWhileThePreferredLeaderCannotLead(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestALeaderLeavesWhileOnlyItsOwnDiskHasRoom(t *testing.T) {
+	const leaving, spare = 0, 3
+	inSim(t, func(t *testing.T, s *sim) {
+		var othersFreeMiB atomic.Int64
+		othersFreeMiB.Store(ampleMiB)
+		s.partitions, s.adjust = 1, func(c *Config) {
+			if c.NodeName == s.name(leaving) {
+				return
+			}
+			store := c.network.store
+			c.MinFreeMiB, c.network.store = 100, func(o *raftstore.Options) {
+				store(o)
+				o.FS = sizedDisk{o.FS, &othersFreeMiB}
+			}
+		}
+		s.found()
+		s.addFourthNode(t)
+		othersFreeMiB.Store(fullMiB)
+		time.Sleep(5 * time.Second)
+		s.within(time.Minute, "the node with room leading", func() bool { return s.leader() == leaving })
+
+		if _, err := s.node(spare).Change(t.Context(), protocol.ClusterChange{Kind: protocol.RemoveNode, Node: s.name(leaving)}); err != nil {
+			t.Fatal(err)
+		}
+		s.machines[leaving].state = machineLeaving
+		s.within(time.Minute, "the leader gone", func() bool {
+			s.look(leaving)
+			return s.node(leaving) == nil
+		})
+
+		othersFreeMiB.Store(ampleMiB)
+		s.within(time.Minute, "a publish", func() bool { return s.publishAt(spare, "orders", "afterwards") == nil })
+	})
 }

@@ -54,7 +54,7 @@ func (l *catalogLeader) pass(ctx context.Context) {
 	}
 	l.finishLeaving(ctx, gone)
 	nodes, voters := placement.Catalog(l.candidates(l.catalog.Current()), votesOf(l.group), gone)
-	l.converge(ctx, wantedReplicas{group: l.group, nodes: nodes, voters: voters, transfer: l.group.TransferLeadership})
+	l.converge(ctx, wantedReplicas{group: l.group, nodes: nodes, voters: voters, transfer: l.group.TransferLeadership, fit: l.fit})
 }
 
 // leads reports whether this node leads the catalog and has confirmed its view in this term. A new leader may still be

@@ -133,10 +133,9 @@ func holdsNothing(current *catalog.Catalog, reports []report, id string) bool {
 // handOver hands the catalog's leadership over before this node leaves,
 // because a leader can't remove itself and report that.
 func (l *catalogLeader) handOver(ctx context.Context, gone map[string]bool) bool {
-	for _, r := range l.group.Replicas() {
-		if r.Voter && !gone[r.NodeID] && caughtUp(l.group, r.NodeID) && l.change(ctx, l.group, "hand over", r.NodeID, l.group.TransferLeadership) {
-			return true
-		}
-	}
-	return false
+	staying := slices.DeleteFunc(votersOf(l.group), func(id string) bool { return gone[id] })
+	return l.handToFirst(ctx, l.group, staying, l.fit, l.group.TransferLeadership) != ""
 }
+
+// fit reports whether a voter could take over the catalog.
+func (l *catalogLeader) fit(id string) bool { return caughtUp(l.group, id) }

@@ -76,20 +76,15 @@ func (catalogMachine) FreesSpace([]byte) bool { return true }
 
 // leaveFullDisk hands a group to a replica whose disk has room, so that events
 // are taken again. It returns false if this disk has room, or none has.
-func (n *Controller) leaveFullDisk(ctx context.Context, g *raftstore.Group) bool {
+func (n *Controller) leaveFullDisk(ctx context.Context, g *raftstore.Group, successors []string) bool {
 	if n.store.Writable() == nil {
 		return false
 	}
-	for _, r := range g.Replicas() {
-		if !r.Voter || !n.maySucceed(g, r.NodeID, []string{n.dir.NodeID}) || !n.hasRoom(ctx, r.NodeID) {
-			continue
-		}
-		if n.change(ctx, g, "hand over", r.NodeID, n.transferWithin(g, yieldDrain)) {
-			n.log.Info("leadership transferred to a node with free disk space", groupAttr(g), "node", n.nodeName(r.NodeID))
-			return true
-		}
+	id := n.handToFirst(ctx, g, successors, n.fitToLead(ctx, g, n.dir.NodeID), n.transferWithin(g, yieldDrain))
+	if id != "" {
+		n.log.Info("leadership transferred to a node with free disk space", groupAttr(g), "node", n.nodeName(id))
 	}
-	return false
+	return id != ""
 }
 
 // hasRoom asks another node whether its disk has room for new events.

@@ -31,20 +31,34 @@ func (n *Controller) leadPartition(ctx context.Context, p uint16, r *replica) {
 		return
 	}
 	want := catalog.Partitions[p]
-	if n.yield(ctx, r.Group) {
+	if n.yield(ctx, r.Group, stayingVoters(r.Group, want)) {
 		return
 	}
 	mayAdd := func(id string) bool { return !r.releases.recent(id) }
 	confirmed := func() bool { return n.confirmCatalog(ctx) && slices.Equal(want, n.catalog.Current().Partitions[p]) }
-	fit := func(id string) bool { return n.maySucceed(r.Group, id, []string{n.dir.NodeID}) && n.hasRoom(ctx, id) }
+	fit := n.fitToLead(ctx, r.Group, n.dir.NodeID)
 	if !n.converge(ctx, wantedReplicas{r.Group, want, len(want), mayAdd, n.transfer(r.Group), confirmed, fit}) {
 		n.preferLeader(ctx, p, r.Group, want)
 	}
 }
 
-// yield hands over a group that this node leads but cannot serve, and reports whether it did.
-func (n *Controller) yield(ctx context.Context, g *raftstore.Group) bool {
-	return g.IsLeader() && (n.leaveClosedPort(ctx, g) || n.leaveFullDisk(ctx, g))
+// yield hands a group that this node leads but cannot serve to one of the successors, and reports whether it did.
+func (n *Controller) yield(ctx context.Context, g *raftstore.Group, successors []string) bool {
+	return g.IsLeader() && (n.leaveClosedPort(ctx, g, successors) || n.leaveFullDisk(ctx, g, successors))
+}
+
+// stayingVoters returns the voters that would not resign as leaders. Once all wanted replicas vote, any other would.
+func stayingVoters(g *raftstore.Group, want []string) []string {
+	voters := votersOf(g)
+	if slices.ContainsFunc(want, func(id string) bool { return !slices.Contains(voters, id) }) {
+		return voters
+	}
+	return slices.DeleteFunc(voters, func(id string) bool { return !slices.Contains(want, id) })
+}
+
+// fitToLead returns a test of whether another node could take over a group, serve the callers and store their events.
+func (n *Controller) fitToLead(ctx context.Context, g *raftstore.Group, callers ...string) func(id string) bool {
+	return func(id string) bool { return n.maySucceed(g, id, callers) && n.hasRoom(ctx, id) }
 }
 
 // preferLeader hands the group to the first replica in the catalog, so that

@@ -56,7 +56,7 @@ type wantedReplicas struct {
 	mayAdd    func(id string) bool                       // nil: each that is reachable
 	transfer  func(ctx context.Context, to string) error // hands the leadership over
 	confirmed func() bool                                // whether nodes is what the current catalog says; nil: it is
-	fit       func(id string) bool                       // whether a node would keep the leadership; nil: each would
+	fit       func(id string) bool                       // whether a node could take the leadership and keep it
 }
 
 // converge makes one change: it adds learners first, then votes for those that
@@ -151,12 +151,17 @@ func (m *membership) removeOne(ctx context.Context, want wantedReplicas, voting 
 // resign hands a group to the first of some voters that can lead it. If none can, as when load keeps all of them behind,
 // the voter with the most entries takes over.
 func (m *membership) resign(ctx context.Context, want wantedReplicas, voters []string) bool {
+	return m.handToFirst(ctx, want.group, voters, want.fit, want.transfer) != "" || m.change(ctx, want.group, "hand over", "", want.transfer)
+}
+
+// handToFirst hands a group to the first of some voters that is fit and takes over. It returns that voter, or "".
+func (m *membership) handToFirst(ctx context.Context, g *raftstore.Group, voters []string, fit func(id string) bool, transfer func(context.Context, string) error) string {
 	for _, id := range voters {
-		if caughtUp(want.group, id) && (want.fit == nil || want.fit(id)) && m.change(ctx, want.group, "hand over", id, want.transfer) {
-			return true
+		if fit(id) && m.change(ctx, g, "hand over", id, transfer) {
+			return id
 		}
 	}
-	return m.change(ctx, want.group, "hand over", "", want.transfer)
+	return ""
 }
 
 // demoteOne takes one surplus vote, once all wanted voters vote and respond. A leader hands over first.

@@ -13,21 +13,20 @@ import (
 // can forward a request to it.
 
 // leaveClosedPort hands a group over if one of its voters cannot call this node. It returns false if none would do better.
-func (n *Controller) leaveClosedPort(ctx context.Context, g *raftstore.Group) bool {
+func (n *Controller) leaveClosedPort(ctx context.Context, g *raftstore.Group, successors []string) bool {
 	self := n.dir.NodeID
 	voters := votersOf(g)
 	others := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return id == self || !n.responds(id) })
 	if 2*len(others) <= len(voters) || !slices.ContainsFunc(others, func(id string) bool { return n.reach.blocked(id, self) }) {
 		return false
 	}
-	slices.SortStableFunc(others, func(a, b string) int { return n.reach.failures(a, self) - n.reach.failures(b, self) })
-	for _, id := range others {
-		if n.maySucceed(g, id, others) && n.hasRoom(ctx, id) && n.change(ctx, g, "hand over", id, n.transferWithin(g, yieldDrain)) {
-			n.log.Warn("leadership transferred, because other nodes cannot call this one", groupAttr(g), "node", n.nodeName(id))
-			return true
-		}
+	successors = slices.DeleteFunc(slices.Clone(successors), func(id string) bool { return !slices.Contains(others, id) })
+	slices.SortStableFunc(successors, func(a, b string) int { return n.reach.failures(a, self) - n.reach.failures(b, self) })
+	id := n.handToFirst(ctx, g, successors, n.fitToLead(ctx, g, others...), n.transferWithin(g, yieldDrain))
+	if id != "" {
+		n.log.Warn("leadership transferred, because other nodes cannot call this one", groupAttr(g), "node", n.nodeName(id))
 	}
-	return false
+	return id != ""
 }
 
 // deposeUncallable replaces a leader that most storage nodes cannot call, unless it hands over promptly. It never learns of
