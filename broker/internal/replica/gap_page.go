@@ -43,7 +43,7 @@ func newGapPage(q *Query, s *selection) gapPage {
 	for _, selector := range s.search.Selectors {
 		if selector.Pattern() {
 			patterns = true
-		} else if t := g.p.known(selector.String()); t != nil && max(t.LostUpTo(), g.p.lostQuorum) > q.After {
+		} else if t := g.p.known(selector.String()); t != nil && t.LostUpTo() > q.After {
 			g.add(t)
 		}
 	}

@@ -103,7 +103,6 @@ func (p *Replica) gapsOfTopic(t *topics.Topic, q *Query, upTo uint64) (gaps []Ga
 		add(Gap{Epoch: o.Epoch, To: o.Last, Reason: o.Reason, Ended: ended, Lost: lost}, o.LastPosition, unindexed)
 	}
 	if t.Exists() {
-		gaps = append(gaps, p.recreationBeforeLostQuorum(t, q, upTo)...)
 		add(Gap{Epoch: t.Epoch, To: t.First - 1, Reason: protocol.GapExpired, Lost: t.RemovedAt}, t.RemovedUpTo, p.unindexedFor(q))
 	} else if at := t.Deleted(); q.Deletions && q.After < at && at <= upTo {
 		gaps = append(gaps, p.deletionNotice(t)...)

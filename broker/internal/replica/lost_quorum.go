@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
 )
@@ -24,6 +25,15 @@ func (p *Replica) continueWithoutQuorum(leap uint64) {
 
 // epochOf returns the epoch of a topic's events, as readers see it.
 func (p *Replica) epochOf(t *topics.Topic) uint64 { return max(t.Epoch, p.lostQuorum) }
+
+// minLeap is less than the jump of any lost quorum since 1982, and more positions than 100,000 events/s use in a decade.
+const minLeap = 1 << 45
+
+// IsBetweenLostQuorums reports whether a record that a read returned follows one lost quorum and precedes another. A
+// partition remembers only the last, so the reader has got no gap for the first.
+func IsBetweenLostQuorums(r *segment.Record) bool {
+	return minLeap < r.Position && r.Position < r.Epoch
+}
 
 // gapsOfLostQuorum returns a gap for each selector of a reader that passes the position where the quorum was lost. p.mu
 // is held.
@@ -53,21 +63,4 @@ func (p *Replica) gapsOfLostQuorum(q *Query, upTo uint64) (gaps []Gap) {
 		})
 	}
 	return gaps
-}
-
-// recreationBeforeLostQuorum returns the deletion notice of a topic that was created again between a subscriber's position
-// and the lost quorum. Elsewhere, the subscriber infers it when the offsets restart. Here, an earlier lost quorum could
-// have restarted them too. p.mu is held.
-func (p *Replica) recreationBeforeLostQuorum(t *topics.Topic, q *Query, upTo uint64) []Gap {
-	epochs := t.DeletedEpochs()
-	if !q.Deletions || len(epochs) == 0 || t.Epoch <= q.After || t.Epoch > p.lostQuorum {
-		return nil
-	}
-	last := epochs[len(epochs)-1]
-	ended, _ := last.End()
-	at := max(ended, q.After+1) // the epoch of a topic that was empty ends before its deletion
-	if seen, _ := q.Scope.Seen(t.Name); seen == 0 || last.Reason != protocol.GapDeleted || at > upTo {
-		return nil
-	}
-	return []Gap{{Topic: t.Name, Reason: protocol.GapDeleted, At: at, Until: at, Ended: at}}
 }

@@ -23,11 +23,10 @@ func (c *partitionCursor) reportDeletion(topic string, epoch, position uint64, b
 // reportRecreation reports the deletion of a named topic that was created again before the subscriber read on. Reads skip
 // the record of such a deletion, but the offsets restart. selector is the topic's index.
 //
-// An event from before a lost quorum has an epoch beyond its position. The cursor's offset may then be that of an erased
-// event, so only the replica can tell, and it returns the notice as a gap.
+// Between two lost quorums that proves no deletion: the cursor may hold the offset of an event that the first one erased.
 func (c *partitionCursor) reportRecreation(selector int, e *segment.Record, b *page) {
 	r := c.reader
-	if !r.options.has(wantsDeletions) || e.Offset != 1 || r.seen[selector] == 0 || e.Epoch > e.Position {
+	if !r.options.has(wantsDeletions) || e.Offset != 1 || r.seen[selector] == 0 || replica.IsBetweenLostQuorums(e) {
 		return
 	}
 	room := b.events
