@@ -14,17 +14,13 @@ func TestALeaderLeavesWhileThePreferredLeaderCannotLead(t *testing.T) {
 	for name, strike := range map[string]func(*sim, int){"stopped": (*sim).Stop, "frozen": (*sim).Freeze, "full": (*sim).Fill} {
 		t.Run(name, func(t *testing.T) {
 			inSim(t, func(t *testing.T, s *sim) {
-				change := func(c protocol.ClusterChange) {
-					t.Helper()
-					if _, err := s.node(spare).Change(t.Context(), c); err != nil {
-						t.Fatal(err)
-					}
-				}
 				s.partitions = 1
 				s.found()
 				s.addFourthNode(t)
 				preferredID := s.node(preferred).dir.NodeID
-				change(protocol.ClusterChange{Kind: protocol.TransferLeader, To: s.name(preferred)})
+				if _, err := s.node(spare).Change(t.Context(), protocol.ClusterChange{Kind: protocol.TransferLeader, To: s.name(preferred)}); err != nil {
+					t.Fatal(err)
+				}
 				s.within(time.Minute, "the preferred leader leading", func() bool { return s.leader() == preferred })
 
 				strike(s, preferred)
@@ -35,12 +31,8 @@ func TestALeaderLeavesWhileThePreferredLeaderCannotLead(t *testing.T) {
 					}
 					return s.leader() == leaving
 				})
-				change(protocol.ClusterChange{Kind: protocol.RemoveNode, Node: s.name(leaving)})
-				s.machines[leaving].state = machineLeaving
-				s.within(time.Minute, "the leader gone", func() bool {
-					s.look(leaving)
-					return s.node(leaving) == nil
-				})
+				s.beginRemoval(leaving, spare)
+				s.awaitRemoval(leaving)
 
 				if first := s.node(spare).catalog.Current().Partitions[0][0]; first != preferredID {
 					t.Fatalf("the catalog prefers %s, want the faulty node %s", first, preferredID)
@@ -53,37 +45,72 @@ func TestALeaderLeavesWhileThePreferredLeaderCannotLead(t *testing.T) {
 	}
 }
 
+// foundWithRoomOnlyAt starts four nodes, and fills the disks of all but one. It returns their free space in MiB.
+func (s *sim) foundWithRoomOnlyAt(t *testing.T, roomy int) *atomic.Int64 {
+	var freeMiB atomic.Int64
+	freeMiB.Store(ampleMiB)
+	s.partitions, s.adjust = 1, func(c *Config) {
+		if c.NodeName == s.name(roomy) {
+			return
+		}
+		store := c.network.store
+		c.MinFreeMiB, c.network.store = 100, func(o *raftstore.Options) {
+			store(o)
+			o.FS = sizedDisk{o.FS, &freeMiB}
+		}
+	}
+	s.found()
+	s.addFourthNode(t)
+	freeMiB.Store(fullMiB)
+	time.Sleep(5 * time.Second)
+	s.within(time.Minute, "the node with room leading", func() bool { return s.leader() == roomy })
+	return &freeMiB
+}
+
+func (s *sim) beginRemoval(leaving, via int) {
+	s.Helper()
+	if _, err := s.node(via).Change(s.Context(), protocol.ClusterChange{Kind: protocol.RemoveNode, Node: s.name(leaving)}); err != nil {
+		s.Fatal(err)
+	}
+	s.machines[leaving].state = machineLeaving
+}
+
+func (s *sim) awaitRemoval(leaving int) {
+	s.Helper()
+	s.within(time.Minute, "the leaving node gone", func() bool {
+		s.look(leaving)
+		return s.node(leaving) == nil
+	})
+}
+
 func TestALeaderLeavesWhileOnlyItsOwnDiskHasRoom(t *testing.T) {
 	const leaving, spare = 0, 3
 	inSim(t, func(t *testing.T, s *sim) {
-		var othersFreeMiB atomic.Int64
-		othersFreeMiB.Store(ampleMiB)
-		s.partitions, s.adjust = 1, func(c *Config) {
-			if c.NodeName == s.name(leaving) {
-				return
-			}
-			store := c.network.store
-			c.MinFreeMiB, c.network.store = 100, func(o *raftstore.Options) {
-				store(o)
-				o.FS = sizedDisk{o.FS, &othersFreeMiB}
-			}
-		}
-		s.found()
-		s.addFourthNode(t)
-		othersFreeMiB.Store(fullMiB)
-		time.Sleep(5 * time.Second)
-		s.within(time.Minute, "the node with room leading", func() bool { return s.leader() == leaving })
+		freeMiB := s.foundWithRoomOnlyAt(t, leaving)
+		s.beginRemoval(leaving, spare)
+		s.awaitRemoval(leaving)
 
-		if _, err := s.node(spare).Change(t.Context(), protocol.ClusterChange{Kind: protocol.RemoveNode, Node: s.name(leaving)}); err != nil {
-			t.Fatal(err)
-		}
-		s.machines[leaving].state = machineLeaving
-		s.within(time.Minute, "the leader gone", func() bool {
-			s.look(leaving)
-			return s.node(leaving) == nil
-		})
-
-		othersFreeMiB.Store(ampleMiB)
+		freeMiB.Store(ampleMiB)
 		s.within(time.Minute, "a publish", func() bool { return s.publishAt(spare, "orders", "afterwards") == nil })
+	})
+}
+
+func TestTheCatalogKeepsItsLeaderWhileTheOnlyNodeWithRoomWaitsToLeave(t *testing.T) {
+	const leaving, staying, spare = 0, 1, 3
+	inSim(t, func(t *testing.T, s *sim) {
+		s.foundWithRoomOnlyAt(t, leaving)
+		s.Freeze(spare)
+		defer s.Thaw(spare)
+		s.beginRemoval(leaving, staying)
+		time.Sleep(10 * time.Second)
+
+		group := s.node(staying).probe().CatalogGroup()
+		before := group.Term()
+		time.Sleep(30 * time.Second)
+		if elections := group.Term() - before; elections > 0 {
+			t.Fatalf("the catalog had %d elections, want none", elections)
+		}
+		s.Thaw(spare)
+		s.awaitRemoval(leaving)
 	})
 }

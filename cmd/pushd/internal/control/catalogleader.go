@@ -49,7 +49,7 @@ func (l *catalogLeader) pass(ctx context.Context) {
 	gone := l.gone(current)
 	l.logGone(current, gone)
 	l.place(ctx, gone)
-	if gone[l.dir.NodeID] && l.handOver(ctx, gone) {
+	if gone[l.dir.NodeID] && l.handOver(ctx) {
 		return
 	}
 	l.finishLeaving(ctx, gone)

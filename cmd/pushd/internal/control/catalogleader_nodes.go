@@ -132,9 +132,14 @@ func holdsNothing(current *catalog.Catalog, reports []report, id string) bool {
 
 // handOver hands the catalog's leadership over before this node leaves,
 // because a leader can't remove itself and report that.
-func (l *catalogLeader) handOver(ctx context.Context, gone map[string]bool) bool {
-	staying := slices.DeleteFunc(votersOf(l.group), func(id string) bool { return gone[id] })
-	return l.handToFirst(ctx, l.group, staying, l.fit, l.group.TransferLeadership) != ""
+func (l *catalogLeader) handOver(ctx context.Context) bool {
+	return l.handToFirst(ctx, l.group, l.stayingVoters(), l.fit, l.group.TransferLeadership) != ""
+}
+
+// stayingVoters returns the catalog's voters without the leaving ones, which would resign as leaders.
+func (l *catalogLeader) stayingVoters() []string {
+	nodes := l.catalog.Current().Nodes
+	return slices.DeleteFunc(votersOf(l.group), func(id string) bool { return nodes[id].Leaving })
 }
 
 // fit reports whether a voter could take over the catalog.

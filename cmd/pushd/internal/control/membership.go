@@ -56,7 +56,7 @@ type wantedReplicas struct {
 	mayAdd    func(id string) bool                       // nil: each that is reachable
 	transfer  func(ctx context.Context, to string) error // hands the leadership over
 	confirmed func() bool                                // whether nodes is what the current catalog says; nil: it is
-	fit       func(id string) bool                       // whether a node could take the leadership and keep it
+	fit       func(id string) bool                       // whether a node could take the leadership
 }
 
 // converge makes one change: it adds learners first, then votes for those that

@@ -29,7 +29,7 @@ func (n *Controller) reconcile(ctx context.Context) {
 		notify(n.splitter.wake)
 		if !n.stopping.Load() { // then it only gives away what it leads
 			n.catalogLeader.pass(ctx)
-			n.yield(ctx, n.catalogGroup, votersOf(n.catalogGroup)) // afterwards, or it could return the leadership to a node that the pass has to remove
+			n.yield(ctx, n.catalogGroup, n.catalogLeader.stayingVoters()) // afterwards, or it could pick a voter that the pass has to demote
 			n.leadPartitions(ctx)
 		}
 		_ = n.Serving() // so that its result does not depend on how often a balancer asks
