@@ -13,9 +13,9 @@ import (
 	"github.com/pushd/pushd/integration/internal/pushsite"
 )
 
-// The events outnumber the leases of all nodes, and so the repeats that a crash may cause.
+// The events outnumber the leases of all nodes, and so the repeats that a crash may cause. The test has a deadline, so it
+// does not share the cores with other clusters.
 func TestWebPushSurvivesFaultsUnderLoad(t *testing.T) {
-	t.Parallel()
 	s := startWatchedPushSite(t, pushsite.NewKeys(t))
 	s.CreateConsumer()
 	s.Run("a silent service", func(s *pushsite.Site) { testSilentService(s, 1200) })
