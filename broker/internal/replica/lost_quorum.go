@@ -30,7 +30,7 @@ func (p *Replica) epochOf(t *topics.Topic) uint64 { return max(t.Epoch, p.lostQu
 const minLeap = 1 << 45
 
 // IsBetweenLostQuorums reports whether a record that a read returned follows one lost quorum and precedes another. A
-// partition remembers only the last, so the reader has got no gap for the first.
+// partition remembers only the last, so the reader may have got no gap for the first.
 func IsBetweenLostQuorums(r *segment.Record) bool {
 	return minLeap < r.Position && r.Position < r.Epoch
 }

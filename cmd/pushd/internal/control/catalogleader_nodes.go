@@ -136,10 +136,14 @@ func (l *catalogLeader) handOver(ctx context.Context) bool {
 	return l.handToFirst(ctx, l.group, l.stayingVoters(), l.fit, l.group.TransferLeadership) != ""
 }
 
-// stayingVoters returns the catalog's voters without the leaving ones, which would resign as leaders.
+// stayingVoters is [stayingVoters] for the catalog, where a leaving leader resigns even before its replacement votes.
 func (l *catalogLeader) stayingVoters() []string {
-	nodes := l.catalog.Current().Nodes
-	return slices.DeleteFunc(votersOf(l.group), func(id string) bool { return nodes[id].Leaving })
+	current := l.catalog.Current()
+	nodes, voters := placement.Catalog(l.candidates(current), votesOf(l.group), l.gone(current))
+	return slices.DeleteFunc(stayingVoters(l.group, nodes[:min(voters, len(nodes))]), func(id string) bool {
+		entry, known := current.Nodes[id]
+		return !known || entry.Leaving
+	})
 }
 
 // fit reports whether a voter could take over the catalog.

@@ -44,7 +44,7 @@ func (n *Controller) leadPartition(ctx context.Context, p uint16, r *replica) {
 
 // yield hands a group that this node leads but cannot serve to one of the successors, and reports whether it did.
 func (n *Controller) yield(ctx context.Context, g *raftstore.Group, successors []string) bool {
-	return g.IsLeader() && (n.leaveClosedPort(ctx, g, successors) || n.leaveFullDisk(ctx, g, successors))
+	return n.leaveClosedPort(ctx, g, successors) || n.leaveFullDisk(ctx, g, successors)
 }
 
 // stayingVoters returns the voters that would not resign as leaders. Once all wanted replicas vote, any other would.

@@ -29,7 +29,9 @@ func (n *Controller) reconcile(ctx context.Context) {
 		notify(n.splitter.wake)
 		if !n.stopping.Load() { // then it only gives away what it leads
 			n.catalogLeader.pass(ctx)
-			n.yield(ctx, n.catalogGroup, n.catalogLeader.stayingVoters()) // afterwards, or it could pick a voter that the pass has to demote
+			if n.catalogGroup.IsLeader() { // after the pass, which brings a new leader's catalog up to date
+				n.yield(ctx, n.catalogGroup, n.catalogLeader.stayingVoters())
+			}
 			n.leadPartitions(ctx)
 		}
 		_ = n.Serving() // so that its result does not depend on how often a balancer asks
