@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -64,4 +65,36 @@ func TestAFollowerWithoutRoomVotesButStoresNoCommands(t *testing.T) {
 		c.propose(1, "room")
 		full.machines[1].wait(t, n+1)
 	})
+}
+
+// The leader needs its only follower for each commit, and has no other reason to send an append within an hour.
+func TestARefusedEntryIsCommittedOnceTheFollowerHasRoom(t *testing.T) {
+	for _, fullFor := range []time.Duration{10 * time.Millisecond, 300 * time.Millisecond, time.Second} {
+		t.Run(fullFor.String(), func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				c := memoryCluster(t)
+				for _, n := range c.nodes {
+					n.store.opts.CommitTimeout = time.Hour
+				}
+				c.openAll(1)
+				c.propose(1, "a")
+				lead := c.leader(1)
+				c.stop(c.otherThan(lead))
+				c.propose(1, "b")
+				time.Sleep(time.Second)
+				for id, n := range c.nodes {
+					if n != lead && n.store != nil {
+						setSpace(c, id, 1)
+						n.store.disk.Measure(time.Now())
+						time.AfterFunc(fullFor, func() { setSpace(c, id, 500) })
+					}
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), 2*fullFor+time.Second) // retries back off exponentially
+				defer cancel()
+				if _, err := lead.groups[1].Propose(ctx, []byte("c")); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
 }

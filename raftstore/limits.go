@@ -61,9 +61,10 @@ const (
 	probeFor      = time.Second            // for which a leader whose connection broke is dialled again and again
 	probeEvery    = 20 * time.Millisecond
 	dialTimeout   = 2 * time.Second
-	holdFor       = time.Minute           // for which an append waits for a node that can not be reached
-	resumePause   = 20 * time.Millisecond // between those barriers
-	maxSilence    = time.Second           // after which a heartbeat or a vote without an answer has failed
+	holdFor       = time.Minute            // for which an append waits for a node that can not be reached
+	resumePause   = 20 * time.Millisecond  // between those barriers
+	resumeWait    = 100 * time.Millisecond // for the commit of each of them
+	maxSilence    = time.Second            // after which a heartbeat or a vote without an answer has failed
 	redialAfter   = 50 * time.Millisecond
 	helloTimeout  = 5 * time.Second
 	writeTimeout  = 10 * time.Second

@@ -29,7 +29,7 @@ type follower struct {
 	Progress
 	rounds uint64 // appends that it has answered; heartbeats do not count, since another goroutine sends them
 	told   uint64 // highest commit index that it was told and can use
-	lost   bool   // the connection broke: the follower may have restarted, and may not know what is committed
+	lost   bool   // a request failed: the follower may have restarted, and may not know what is committed
 }
 
 // followerIn returns the follower. It returns nil if the append is of an older term. l.mu is held.
@@ -102,7 +102,7 @@ func (p *groupTransport) announce(term uint64) {
 	p.mux.notices.mark(p)
 }
 
-// markLost notes that the connection to some followers broke, or that a heartbeat failed.
+// markLost notes that the connection to some followers broke, or that an append or a heartbeat failed.
 func (p *groupTransport) markLost(of func(id string) bool) {
 	p.lead.mu.Lock()
 	defer p.lead.mu.Unlock()
