@@ -83,9 +83,9 @@ func TestARecoveryThatWasCutShortIsFinishedBeforeTheNodeRuns(t *testing.T) {
 	}
 }
 
-func TestPartitionsThatNobodyHasAreBegunAnewOnlyIfAskedFor(t *testing.T) {
-	dir := t.TempDir()
-	runOnce(t, dir, "1")
+// losePartitions removes the replicas that [runOnce] has created.
+func losePartitions(t *testing.T, dir string) {
+	t.Helper()
 	store, err := raftstore.OpenOffline(raftstore.Options{Dir: dir, NodeID: "1"})
 	if err != nil {
 		t.Fatal(err)
@@ -98,12 +98,16 @@ func TestPartitionsThatNobodyHasAreBegunAnewOnlyIfAskedFor(t *testing.T) {
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestPartitionsThatNobodyHasAreBegunAnewOnlyIfAskedFor(t *testing.T) {
+	dir := t.TempDir()
+	runOnce(t, dir, "1")
+	losePartitions(t, dir)
 	if plan, err := recovery.Recover(recovery.Options{DataDir: dir, Yes: true}); err == nil || len(plan.Lost) != 2 {
 		t.Fatalf("got %+v, %v, want a refusal that names two partitions", plan, err)
 	}
-	if _, err := recovery.Recover(recovery.Options{DataDir: dir, Yes: true, RecreateLost: true}); err != nil {
-		t.Fatal(err)
-	}
+	forceRecovery(t, dir)
 	if p := runOnce(t, dir, "2"); p.Offset != 1 {
 		t.Errorf("got offset %d, want 1", p.Offset)
 	}

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/raftstore"
@@ -203,15 +202,14 @@ func (s *stopped) change(plan Plan) error {
 			return err
 		}
 	}
-	self := s.dir.NodeID
 	if err := s.recoverSplits(plan); err != nil {
 		return err
 	}
-	if err := s.alone(datadir.CatalogGroup, plan.Catalog.ID == self, plan.catalogChange().Encode()); err != nil {
+	if err := s.recoverCatalog(plan); err != nil {
 		return fmt.Errorf("the catalog's replica: %w", err)
 	}
 	for _, p := range plan.Partitions {
-		if err := s.alone(datadir.GroupOf(p.Partition), p.From.ID == self, broker.EncodeLostQuorum(plan.Begun.UnixNano())); err != nil {
+		if err := s.recoverPartition(plan, p); err != nil {
 			return fmt.Errorf("this node's replica of partition %d: %w", p.Partition, err)
 		}
 	}
@@ -226,12 +224,12 @@ func (s *stopped) change(plan Plan) error {
 	return s.dir.Save()
 }
 
-// alone makes this node the only voter of a group, or moves its replica aside.
-func (s *stopped) alone(group uint16, holder bool, entry []byte) error {
-	if holder {
-		return s.store.Recover(group, entry)
+// recoverCatalog makes this node the only voter of the catalog, or moves its replica aside.
+func (s *stopped) recoverCatalog(plan Plan) error {
+	if plan.Catalog.ID != s.dir.NodeID {
+		return s.store.SetAside(datadir.CatalogGroup)
 	}
-	return s.store.SetAside(group)
+	return s.store.Recover(datadir.CatalogGroup, plan.catalogChange().Encode())
 }
 
 // forgetPeers keeps only the survivors' addresses.
