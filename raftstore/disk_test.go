@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 )
@@ -82,13 +83,13 @@ func TestARefusedEntryIsCommittedOnceTheFollowerHasRoom(t *testing.T) {
 				c.stop(c.otherThan(lead))
 				c.propose(1, "b")
 				time.Sleep(time.Second)
-				for id, n := range c.nodes {
-					if n != lead && n.store != nil {
-						setSpace(c, id, 1)
-						n.store.disk.Measure(time.Now())
-						time.AfterFunc(fullFor, func() { setSpace(c, id, 500) })
-					}
-				}
+				setFollowersSpace(c, lead, 1)
+				var freed sync.WaitGroup
+				defer freed.Wait()
+				freed.Go(func() {
+					time.Sleep(fullFor)
+					setFollowersSpace(c, lead, 500)
+				})
 				ctx, cancel := context.WithTimeout(t.Context(), 2*fullFor+time.Second) // retries back off exponentially
 				defer cancel()
 				if _, err := lead.groups[1].Propose(ctx, []byte("c")); err != nil {
@@ -96,5 +97,44 @@ func TestARefusedEntryIsCommittedOnceTheFollowerHasRoom(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestTheLogStopsGrowingWhileAQuorumHasNoRoom(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := memoryCluster(t)
+		c.openAll(1)
+		c.propose(1, "a")
+		lead := c.leader(1)
+		setFollowersSpace(c, lead, 1)
+		committed := make(chan error, 1)
+		go func() {
+			_, err := lead.groups[1].Propose(t.Context(), []byte("b"))
+			committed <- err
+		}()
+		time.Sleep(5 * time.Minute)
+		before := lead.groups[1].LastIndex()
+		time.Sleep(time.Minute)
+		if after := lead.groups[1].LastIndex(); after != before {
+			t.Errorf("the log grew from %d to %d entries", before, after)
+		}
+		setFollowersSpace(c, lead, 500)
+		select {
+		case err := <-committed:
+			if err != nil {
+				t.Error(err)
+			}
+		case <-time.After(15 * time.Second): // the longest backoff and commit timeout of hashicorp/raft
+			t.Error("the entry was not committed after the followers had room")
+		}
+	})
+}
+
+func setFollowersSpace(c *cluster, lead *testNode, freeMiB int64) {
+	for id, n := range c.nodes {
+		if n != lead && n.store != nil {
+			setSpace(c, id, freeMiB)
+			n.store.disk.Measure(time.Now())
+		}
 	}
 }

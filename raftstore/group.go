@@ -414,22 +414,3 @@ func (g *Group) leaderless() (term uint64, state raft.RaftState) {
 	}
 	return term, state
 }
-
-// resume appends barriers until the follower gets entries again. If the follower has refused an entry, as it does while
-// it starts or its disk is full, hashicorp/raft notices that with the next entry, and sends the missing ones with the
-// one after that. Without new entries, it would wait for CommitTimeout both times.
-func (g *Group) resume(follower string) {
-	g.store.mux.spawn(func() {
-		for range resumeEntries {
-			if g.transport.progress(g.Term())[follower].Acked >= g.log.Last() || !g.IsLeader() {
-				return
-			}
-			ctx, cancel := context.WithTimeout(g.transport.ctx, resumeWait) // the commit may need this follower
-			_ = g.await(ctx, g.raft.Barrier(g.store.opts.HeartbeatTimeout))
-			cancel()
-			if !g.transport.pause(resumePause) {
-				return
-			}
-		}
-	})
-}

@@ -22,6 +22,7 @@ const (
 	pipelineWindow    = 8                                          // appends in flight to one follower of a group
 	beatsPerTimeout   = 4                                          // beats of a node in one HeartbeatTimeout
 	resumeEntries     = 4                                          // barriers at most, until a follower that is back gets entries again
+	maxStuckBarriers  = 128                                        // uncommitted ones in a row, after which only CommitTimeout causes retries
 	handoverRounds    = 16                                         // rounds of replication after which it has surely taken the request of a failed leadership transfer
 	transferAttempts  = 3                                          // tries of one leadership transfer
 	maxNodeIDBytes    = 128
