@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -113,6 +114,34 @@ func TestAStreamBeginsWhenItsNodeHasJoined(t *testing.T) {
 			t.Errorf("got start %+v, want the time of arrival: events may have come since, at other nodes", start)
 		}
 	})
+}
+
+// lateClock is a broker that learns the cluster's time after it has been asked a number of times.
+type lateClock struct {
+	joining
+	refusals atomic.Int64
+}
+
+func (c *lateClock) ClusterTime() (time.Time, error) {
+	if c.refusals.Add(-1) >= 0 {
+		return time.Time{}, protocol.NoLeader.Errorf("the time is unknown")
+	}
+	return time.Now(), nil
+}
+
+func TestAStreamStartsAtItsArrivalWheneverItsNodeLearnsTheTime(t *testing.T) {
+	for refusals := int64(1); refusals <= 8; refusals++ {
+		synctest.Test(t, func(t *testing.T) {
+			began, clock, r := time.Now(), &lateClock{}, &lateReader{}
+			clock.refusals.Store(refusals)
+			r.move("C1")
+			here := pipeInto(t, newServer(Options{Broker: clock}, r.subscribe))
+			(&raw{t, here, bufio.NewReader(here)}).stream("/v1/events?topic=a").first()
+			if start := r.starts[0]; start.Kind != wire.StartTime || !start.Time.Equal(began) {
+				t.Errorf("after %d refusals: got start %+v, want the time of arrival", refusals, start)
+			}
+		})
+	}
 }
 
 func TestAnUnsubscribeKeepsAStartWithoutAPosition(t *testing.T) {

@@ -111,11 +111,8 @@ func (s *stream) retryStart() {
 	s.rearm()
 	sub := s.session.Only()
 	if sub == nil {
-		if u := s.startup; !u.subscribing {
-			u.subscribing = true
-			s.pinStart(s.waited())
-			signStart(s.session.Hub().Service, u.query)
-			s.session.Subscribe(u.permit, nil)
+		if !s.startup.subscribing {
+			s.subscribeLate()
 		}
 		return
 	}
@@ -130,6 +127,20 @@ func (s *stream) retryStart() {
 	case s.waited() >= StartTimeout:
 		sub.Sink.Fail(protocol.NoLeader.Errorf("a partition of these topics has had no leader for %v; retry, or use another node", StartTimeout))
 	}
+}
+
+// subscribeLate subscribes a stream whose response has begun.
+func (s *stream) subscribeLate() {
+	u, service := s.startup, s.session.Hub().Service
+	// Subscribe checks this too, but would start at the latest event if the node learned the time just after pinStart.
+	if _, err := service.StartOf(u.query); err != nil {
+		s.subscribedLate(session.Subscribed{Query: u.query}, err)
+		return
+	}
+	u.subscribing = true
+	s.pinStart(s.waited())
+	signStart(service, u.query)
+	s.session.Subscribe(u.permit, nil)
 }
 
 func (s *stream) subscribedLate(sub session.Subscribed, err error) {
