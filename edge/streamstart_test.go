@@ -116,29 +116,43 @@ func TestAStreamBeginsWhenItsNodeHasJoined(t *testing.T) {
 	})
 }
 
-// lateClock is a broker that learns the cluster's time after it has been asked a number of times.
-type lateClock struct {
+// unsteadyClock is a broker that knows the cluster's time only at some calls.
+type unsteadyClock struct {
 	joining
-	refusals atomic.Int64
+	unknownAt uint64 // a bit for each call
+	calls     atomic.Uint64
 }
 
-func (c *lateClock) ClusterTime() (time.Time, error) {
-	if c.refusals.Add(-1) >= 0 {
+func (c *unsteadyClock) ClusterTime() (time.Time, error) {
+	if call := c.calls.Add(1) - 1; c.unknownAt>>call&1 == 1 {
 		return time.Time{}, protocol.NoLeader.Errorf("the time is unknown")
 	}
 	return time.Now(), nil
 }
 
 func TestAStreamStartsAtItsArrivalWheneverItsNodeLearnsTheTime(t *testing.T) {
-	for refusals := int64(1); refusals <= 8; refusals++ {
+	for unknownAt := uint64(1); unknownAt < 1<<5; unknownAt += 2 { // always unknown at the arrival
 		synctest.Test(t, func(t *testing.T) {
-			began, clock, r := time.Now(), &lateClock{}, &lateReader{}
-			clock.refusals.Store(refusals)
+			began, r := time.Now(), &lateReader{}
 			r.move("C1")
-			here := pipeInto(t, newServer(Options{Broker: clock}, r.subscribe))
+			here := pipeInto(t, newServer(Options{Broker: &unsteadyClock{unknownAt: unknownAt}}, r.subscribe))
 			(&raw{t, here, bufio.NewReader(here)}).stream("/v1/events?topic=a").first()
 			if start := r.starts[0]; start.Kind != wire.StartTime || !start.Time.Equal(began) {
-				t.Errorf("after %d refusals: got start %+v, want the time of arrival", refusals, start)
+				t.Errorf("unknown at calls %b: got start %+v, want the time of arrival", unknownAt, start)
+			}
+		})
+	}
+}
+
+func TestAStreamThatTimesOutGetsNoCursorAfterItsArrival(t *testing.T) {
+	for calls := 1; calls < 64; calls++ {
+		synctest.Test(t, func(t *testing.T) {
+			arrival := "id: @" + time.Now().Format(time.RFC3339Nano) + "\n"
+			r := &lateReader{joined: time.Now().Add(time.Hour)}
+			here := pipeInto(t, newServer(Options{Broker: &unsteadyClock{unknownAt: 1<<calls - 1}}, r.subscribe))
+			got := (&raw{t, here, bufio.NewReader(here)}).stream("/v1/events?topic=a").block()
+			if !strings.HasPrefix(got, "retry: ") || strings.Contains(got, "id: ") && !strings.Contains(got, arrival) {
+				t.Errorf("unknown for %d calls: got %q, want a refusal with %q or no id", calls, got, arrival)
 			}
 		})
 	}

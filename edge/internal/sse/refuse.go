@@ -50,7 +50,7 @@ func refusal(cursor string, retry time.Duration, err error) []byte {
 func startCursor(s *session.Service, q *query.Query, who *auth.Principal) string {
 	start, err := s.StartOf(q)
 	if err != nil {
-		return cmp.Or(q.After, "latest")
+		return givenStart(q)
 	}
 	if start.Kind == wire.StartUnset || start.Kind == wire.StartTime && q.OnlyNew { // a time set by StartNow
 		start.Kind = wire.StartLatest
@@ -67,6 +67,9 @@ func startCursor(s *session.Service, q *query.Query, who *auth.Principal) string
 	}
 	return "@" + now.UTC().Format(time.RFC3339Nano)
 }
+
+// givenStart returns the start as the client gave it.
+func givenStart(q *query.Query) string { return cmp.Or(q.After, "latest") }
 
 // signStart replaces the time that StartNow has set by a signed cursor, once the node can sign. A client that may read
 // new events only could not come back with a time.

@@ -35,7 +35,7 @@ func (s *stream) Subscribed(sub session.Subscribed, err error) {
 		w.Status = http.StatusNoContent
 		r.Respond()
 	case protocol.CodeOf(err) == protocol.NoLeader:
-		s.pinStart(0)
+		_ = s.pinStart(0) // subscribeLate tries again
 		s.begin(nil)
 	case err != nil:
 		r.Refuse(err)
@@ -45,17 +45,20 @@ func (s *stream) Subscribed(sub session.Subscribed, err error) {
 	}
 }
 
-// pinStart ties a start at the latest event to the stream's arrival, as soon as the node knows the cluster's time.
-func (s *stream) pinStart(waited time.Duration) {
+// pinStart ties a start at the latest event to the stream's arrival. That fails while the node does not know the cluster's time.
+func (s *stream) pinStart(waited time.Duration) error {
+	q := s.startup.query
+	pinned := query.Query{Start: q.Start}
+	if pinned.StartNow(); pinned.Start.Time.Equal(q.Start.Time) {
+		return nil // the start does not depend on the arrival, or is tied to it already
+	}
 	now, err := s.session.Hub().Now()
 	if err != nil {
-		return
+		return err
 	}
-	q := s.startup.query
-	asked := q.Start.Time
-	if q.StartNow(); !q.Start.Time.Equal(asked) {
-		q.Start.Time = now.Add(-waited)
-	}
+	q.Start = pinned.Start
+	q.Start.Time = now.Add(-waited)
+	return nil
 }
 
 // begin sends the response headers and the first blocks.
@@ -129,18 +132,19 @@ func (s *stream) retryStart() {
 	}
 }
 
-// subscribeLate subscribes a stream whose response has begun.
+// subscribeLate subscribes a stream whose response has begun. Until its start is pinned, it gets neither a subscription nor
+// a cursor: the node may learn the time at any moment, and both would then skip the events since the arrival.
 func (s *stream) subscribeLate() {
-	u, service := s.startup, s.session.Hub().Service
-	// Subscribe checks this too, but would start at the latest event if the node learned the time just after pinStart.
-	if _, err := service.StartOf(u.query); err != nil {
-		s.subscribedLate(session.Subscribed{Query: u.query}, err)
-		return
+	u := s.startup
+	switch err := s.pinStart(s.waited()); {
+	case err == nil:
+		u.subscribing = true
+		signStart(s.session.Hub().Service, u.query)
+		s.session.Subscribe(u.permit, nil)
+	case s.waited() >= StartTimeout:
+		s.send(refusal(givenStart(u.query), retryAfter, err))
+		s.Finish()
 	}
-	u.subscribing = true
-	s.pinStart(s.waited())
-	signStart(service, u.query)
-	s.session.Subscribe(u.permit, nil)
 }
 
 func (s *stream) subscribedLate(sub session.Subscribed, err error) {
