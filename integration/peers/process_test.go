@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -88,13 +88,16 @@ func wait(b *testing.B, what string, ask func() error) {
 	}
 }
 
+// portsTried makes freeAddr take ports in turn. It could otherwise return one again before its process listens on it.
+var portsTried atomic.Int64
+
 // freeAddr is a loopback address that nobody listens on just now, below the
 // ports that the kernel gives to outgoing connections.
 func freeAddr(b *testing.B) string {
 	b.Helper()
 	const lowest, ports = 10_000, 20_000
 	for range 1000 {
-		addr := fmt.Sprint("127.0.0.1:", lowest+rand.IntN(ports))
+		addr := fmt.Sprint("127.0.0.1:", lowest+(int64(os.Getpid())+portsTried.Add(1))%ports)
 		stream, err := net.Listen("tcp", addr)
 		if err != nil {
 			continue
