@@ -218,7 +218,8 @@ func (a *History) WantKept(nodes ...*harness.Process) {
 	for _, p := range nodes {
 		p.T.Helper()
 		p.Wait("the events that the policies keep", func() error {
-			got := rangesOf(p, p.Everything("aged.**"))
+			events, gaps := p.EverythingWithGaps("aged.**") // a log without policies may be trimmed between two pages
+			got := rangesOf(p, events, gaps...)
 			for topic, want := range a.Kept {
 				if got[topic].First > want.First { // waiting cannot bring these back
 					p.T.Fatalf("%s lost events of %s: got offsets %v, want %v", p.Name, topic, got[topic], want)
@@ -232,17 +233,21 @@ func (a *History) WantKept(nodes ...*harness.Process) {
 	}
 }
 
-// rangesOf returns the offsets of each topic, which must be consecutive and match the payloads.
-func rangesOf(p *harness.Process, events []wire.Envelope) map[string]Offsets {
+// rangesOf returns the offsets of each topic, which must be consecutive and match the payloads. A range starts again
+// after offsets that one of the gaps reports.
+func rangesOf(p *harness.Process, events []wire.Envelope, gaps ...protocol.Gap) map[string]Offsets {
 	p.T.Helper()
 	ranges := map[string]Offsets{}
 	for _, e := range events {
 		r, seen := ranges[e.Topic]
-		if !seen {
+		reportsJump := func(g protocol.Gap) bool {
+			return g.Topic == e.Topic && g.From <= r.Last+1 && r.Last < g.To && g.To == e.Offset-1
+		}
+		if !seen || slices.ContainsFunc(gaps, reportsJump) {
 			r = Offsets{e.Offset, e.Offset - 1}
 		}
 		if data := strings.Trim(string(e.Data), `" `); e.Offset != r.Last+1 || data != fmt.Sprint(e.Offset) {
-			p.T.Fatalf("%s: got offset %d of %s with data %.20q after offset %d", p.Name, e.Offset, e.Topic, data, r.Last)
+			p.T.Fatalf("%s: got offset %d of %s with data %.20q after offset %d, and the gaps %v", p.Name, e.Offset, e.Topic, data, r.Last, gaps)
 		}
 		ranges[e.Topic] = Offsets{r.First, e.Offset}
 	}

@@ -260,14 +260,21 @@ func (p *Process) Answer(request string) (answer any) {
 }
 
 // Everything reads all events of a pattern, page by page.
-func (p *Process) Everything(pattern string) (all []wire.Envelope) {
+func (p *Process) Everything(pattern string) []wire.Envelope {
+	p.T.Helper()
+	all, _ := p.EverythingWithGaps(pattern)
+	return all
+}
+
+// EverythingWithGaps also returns the gaps of all pages.
+func (p *Process) EverythingWithGaps(pattern string) (all []wire.Envelope, gaps []protocol.Gap) {
 	p.T.Helper()
 	cursor := "earliest"
 	for {
 		page := p.Page("limit=1000&topic=" + pattern + "&after=" + cursor)
-		all = append(all, page.Events...)
+		all, gaps = append(all, page.Events...), append(gaps, page.Gaps...)
 		if cursor = page.Cursor; page.UpToDate {
-			return all
+			return all, gaps
 		}
 	}
 }
