@@ -96,9 +96,9 @@ func TestPowerCutsOfOneNodeAndOfAllLoseNothing(t *testing.T) {
 			hit = []int{rand.IntN(3)}
 		}
 		for _, i := range hit {
-			// As by a power cut, nothing leaves the node any more. ext4 may call a sync
-			// a success that it breaks off (Linux 6.18, blocks that are only allocated).
-			nodes[i].Send(syscall.SIGSTOP)
+			// As in a power cut, no sync in progress may return: ext4 can report success for one that its shutdown
+			// aborts. SIGKILL reaches all threads at once, whereas they outrun SIGSTOP until one of them handles it.
+			nodes[i].Send(syscall.SIGKILL)
 			disks[i].cut()
 		}
 		for _, i := range hit {
