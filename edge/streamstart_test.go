@@ -93,8 +93,8 @@ func (r *lateReader) subscribe(_ []protocol.Selector, start wire.Start, _ broker
 	return r, nil
 }
 
-func openLate(t *testing.T, r *lateReader) *stream {
-	here := pipeInto(t, newServer(Options{Broker: joining{}}, r.subscribe))
+func openLate(t *testing.T, b Broker, r *lateReader) *stream {
+	here := pipeInto(t, newServer(Options{Broker: b}, r.subscribe))
 	return (&raw{t, here, bufio.NewReader(here)}).stream("/v1/events?topic=a")
 }
 
@@ -103,7 +103,7 @@ func TestAStreamBeginsWhenItsNodeHasJoined(t *testing.T) {
 		began := time.Now()
 		r := &lateReader{joined: began.Add(3 * time.Second)}
 		r.move("C1")
-		st := openLate(t, r)
+		st := openLate(t, joining{}, r)
 		if d := time.Since(began); d > 0 {
 			t.Errorf("the stream opened after %v, want at once", d)
 		}
@@ -135,8 +135,7 @@ func TestAStreamStartsAtItsArrivalWheneverItsNodeLearnsTheTime(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began, r := time.Now(), &lateReader{}
 			r.move("C1")
-			here := pipeInto(t, newServer(Options{Broker: &unsteadyClock{unknownAt: unknownAt}}, r.subscribe))
-			(&raw{t, here, bufio.NewReader(here)}).stream("/v1/events?topic=a").first()
+			openLate(t, &unsteadyClock{unknownAt: unknownAt}, r).first()
 			if start := r.starts[0]; start.Kind != wire.StartTime || !start.Time.Equal(began) {
 				t.Errorf("unknown at calls %b: got start %+v, want the time of arrival", unknownAt, start)
 			}
@@ -149,8 +148,7 @@ func TestAStreamThatTimesOutGetsNoCursorAfterItsArrival(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			arrival := "id: @" + time.Now().Format(time.RFC3339Nano) + "\n"
 			r := &lateReader{joined: time.Now().Add(time.Hour)}
-			here := pipeInto(t, newServer(Options{Broker: &unsteadyClock{unknownAt: 1<<calls - 1}}, r.subscribe))
-			got := (&raw{t, here, bufio.NewReader(here)}).stream("/v1/events?topic=a").block()
+			got := openLate(t, &unsteadyClock{unknownAt: 1<<calls - 1}, r).block()
 			if !strings.HasPrefix(got, "retry: ") || strings.Contains(got, "id: ") && !strings.Contains(got, arrival) {
 				t.Errorf("unknown for %d calls: got %q, want a refusal with %q or no id", calls, got, arrival)
 			}
@@ -207,7 +205,7 @@ func TestAStreamWithoutALeaderEndsAfterTenSeconds(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				r.move("C1")
-				if id := openLate(t, r).wantRefusal(protocol.NoLeader); id == "" {
+				if id := openLate(t, joining{}, r).wantRefusal(protocol.NoLeader); id == "" {
 					t.Error("the first block has no id")
 				}
 				if d := time.Since(began); d < sse.StartTimeout || d > sse.StartTimeout+time.Second {
