@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/internal/lanes"
+	"github.com/pushd/pushd/broker/internal/leap"
 	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -26,7 +27,6 @@ const (
 	MinProposalBytes = 11
 	MaxForgotten     = 4096     // topics in one log entry that forgets them
 	maxDetailBytes   = 12 << 20 // of an error that one node tells another
-	leapTime         = 10_000   // nanoseconds since 1970 for each position that is left out after a lost quorum
 )
 
 // ErrNewer says that a newer pushd has written the entry.
@@ -312,7 +312,7 @@ func readBackupPart(r *wire.BinaryReader) BackupPart {
 // partition may lose all replicas, and begin at position 0 again, more than once. So a later leap goes further: by
 // 100,000 positions a second.
 func EncodeLostQuorum(now int64) []byte {
-	return binary.AppendUvarint(appendHead(nil, LoseQuorum, now), uint64(now)/leapTime)
+	return binary.AppendUvarint(appendHead(nil, LoseQuorum, now), leap.At(now))
 }
 
 const maxCodeBytes = 255 // of an error's code

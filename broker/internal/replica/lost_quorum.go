@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/pushd/pushd/broker/internal/leap"
 	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
@@ -16,8 +17,8 @@ import (
 
 // continueWithoutQuorum applies such an entry. p.mu is held. The tail must have no gaps in its positions, so it is
 // emptied: all records are on file.
-func (p *Replica) continueWithoutQuorum(leap uint64) {
-	p.position += leap
+func (p *Replica) continueWithoutQuorum(skipped uint64) {
+	p.position += skipped
 	p.lostQuorum = p.position
 	p.lostUpTo = max(p.lostUpTo, p.lostQuorum)
 	p.tail = tail{}
@@ -26,13 +27,10 @@ func (p *Replica) continueWithoutQuorum(leap uint64) {
 // epochOf returns the epoch of a topic's events, as readers see it.
 func (p *Replica) epochOf(t *topics.Topic) uint64 { return max(t.Epoch, p.lostQuorum) }
 
-// minLeap is less than the jump of any lost quorum since 1982, and more positions than 100,000 events/s use in a decade.
-const minLeap = 1 << 45
-
 // IsBetweenLostQuorums reports whether a record that a read returned follows one lost quorum and precedes another. A
 // partition remembers only the last, so the reader may have got no gap for the first.
 func IsBetweenLostQuorums(r *segment.Record) bool {
-	return minLeap < r.Position && r.Position < r.Epoch
+	return leap.Min < r.Position && r.Position < r.Epoch
 }
 
 // gapsOfLostQuorum returns a gap for each selector of a reader that passes the position where the quorum was lost. p.mu

@@ -31,6 +31,9 @@ func (r *readState) addCursors(current *catalog.Catalog, start wire.Start) error
 			return protocol.BadCursor.Errorf("the cursor names partition %d, this cluster has %d", c.Partition, len(current.Partitions))
 		}
 	}
+	if err := r.hub.checkRecoveries(current, &text); err != nil {
+		return err
+	}
 	inheritPositions(current, &text)
 	r.encoder.wide = text.Wide
 	var others []int // selectors that the text was not issued for

@@ -116,41 +116,7 @@ func (r *readState) addSide(c partitionCursor, side catalog.Shard, s catalog.Spl
 	}
 }
 
-// isDeferred reports whether the subscription has no cursors, because its text names a partition that this node does
-// not know yet.
-func (r *readState) isDeferred() bool { return r.preparation != nil && r.preparation.forCatalog }
-
-// deferStart waits in the background for a newer routing table. An error instead would close an EventSource permanently.
-func (r *readState) deferStart(stale *catalog.Catalog) {
-	s, view := r.Subscription, r.hub.node.View
-	wait := &preparation{done: make(chan struct{}), forCatalog: true}
-	r.preparation = wait
-	s.hub.node.Go(func() {
-		defer s.Wake()
-		defer close(wait.done)
-		ctx, cancel := context.WithTimeout(s.hub.node.Running, settleTimeout)
-		defer cancel()
-		for i := 1; len(view.Current().Partitions) <= len(stale.Partitions) && !wait.certain && replica.Pause(ctx, routingPause); i++ {
-			wait.certain = i == int(settleTimeout/routingPause/2) && view.Confirm(ctx) == nil
-		}
-	})
-}
-
-func (r *readState) resumeDeferred(current *catalog.Catalog) {
-	confirmed := r.preparation.certain
-	r.preparation = nil
-	switch err := r.addCursors(current, wire.Start{Kind: wire.StartCursor, Cursor: r.startText}); {
-	case err == nil:
-	case confirmed: // a recovery has lost the split
-		r.foreign = true
-		r.addForeign(current)
-	default:
-		r.deferStart(current)
-	}
-	r.mergeCursors()
-}
-
-// isBlocked reports whether the subscription has to wait for a split to reach this node's catalog or replicas.
+// isBlocked reports whether the subscription is deferred, or has to wait for a split to reach this node's replicas.
 func (r *readState) isBlocked() bool {
 	return r.isDeferred() || slices.ContainsFunc(r.cursors, func(c *partitionCursor) bool {
 		p := r.hub.node.Local(c.partition)

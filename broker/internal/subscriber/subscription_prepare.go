@@ -19,7 +19,7 @@ type preparation struct {
 	late    *lateStart    // nil unless the reader may not read history
 	starts  map[*partitionCursor]replica.StartPoint
 
-	forCatalog bool // it waits for a routing table instead, and certain says that the catalog was confirmed
+	delay startDelay // of a deferred subscription; certain then says that the leaders have responded
 }
 
 // lateStart keeps a reader that may not read history waiting while this node is not current: the end of a stale replica
@@ -53,7 +53,7 @@ func (c *partitionCursor) wouldGetHistory(p *replica.Replica) bool {
 
 // allowsStart reports whether starts can become positions.
 func (p *preparation) allowsStart() bool {
-	return !p.forCatalog && p.isDone() && (p.certain || p.late == nil || p.late.current.Load())
+	return p.delay == notDeferred && p.isDone() && (p.certain || p.late == nil || p.late.current.Load())
 }
 
 // cancel stops waiting for the node to become current. p may be nil.

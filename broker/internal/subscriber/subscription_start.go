@@ -35,8 +35,8 @@ func (h *Hub) Subscribe(selectors []protocol.Selector, start wire.Start, o Optio
 	if start.Kind != wire.StartCursor {
 		r.arrived = h.node.Now().UnixNano()
 	}
-	if err := r.addCursors(current, start); err != nil && protocol.CodeOf(err) == protocol.NoLeader {
-		r.deferStart(current)
+	if err := r.addCursors(current, start); delayOf(err) != notDeferred {
+		r.deferStart(current, err)
 	} else if err != nil {
 		if r.foreign = start.Kind == wire.StartCursor && wire.IsForeignCursor(start.Cursor, r.salt); !r.foreign {
 			return nil, err
