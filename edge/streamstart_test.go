@@ -156,6 +156,41 @@ func TestAStreamThatTimesOutGetsNoCursorAfterItsArrival(t *testing.T) {
 	}
 }
 
+// lateSigner is a broker that joins its cluster between two of a stream's calls. Its cursors are names for their starts.
+type lateSigner struct {
+	joining
+	unsigned atomic.Int64 // calls until it has joined
+}
+
+func (b *lateSigner) CursorSalt() (wire.Salt, bool) { return wire.Salt{}, b.unsigned.Add(-1) < 0 }
+
+func (b *lateSigner) StartCursor(_ []protocol.Selector, start wire.Start) string {
+	switch _, joined := b.CursorSalt(); {
+	case start.Kind == wire.StartLatest && joined:
+		return "now"
+	case start.Kind == wire.StartLatest:
+		return ""
+	case joined:
+		return "arrival"
+	}
+	return "unsigned"
+}
+
+func TestAListenerThatTimesOutAsItsNodeJoinsGetsItsArrivalOrNoCursor(t *testing.T) {
+	for calls := range int64(64) {
+		synctest.Test(t, func(t *testing.T) {
+			b, r := &lateSigner{}, &lateReader{joined: time.Now().Add(time.Hour)}
+			b.unsigned.Store(calls)
+			here := pipeInto(t, newServer(Options{Broker: b, Auth: openTestAuth(t, auth.Options{}, testSecret, "")}, r.subscribe))
+			listener := bearer(token(t, ann(map[string][]string{"a": {"sub"}})))
+			got := (&raw{t, here, bufio.NewReader(here)}).stream("/v1/events?topic=a", listener[0]+": "+listener[1]+"\r\n").block()
+			if !strings.HasPrefix(got, "retry: ") || strings.Contains(got, "id: ") && !strings.Contains(got, "id: arrival\n") {
+				t.Errorf("joined after %d calls: got %q, want a refusal with the arrival or no id", calls, got)
+			}
+		})
+	}
+}
+
 func TestAnUnsubscribeKeepsAStartWithoutAPosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &lateReader{begun: time.Now().Add(time.Hour)}

@@ -52,7 +52,11 @@ func startCursor(s *session.Service, q *query.Query, who *auth.Principal) string
 	if err != nil {
 		return givenStart(q)
 	}
-	if start.Kind == wire.StartUnset || start.Kind == wire.StartTime && q.OnlyNew { // a time set by StartNow
+	if start.Arrival && q.OnlyNew { // the node may have joined since signStart
+		if _, canSign := s.Cursors.CursorSalt(); !canSign {
+			return "latest"
+		}
+	} else if start.Kind == wire.StartUnset || start.Kind == wire.StartTime && q.OnlyNew {
 		start.Kind = wire.StartLatest
 	}
 	if start.Kind == wire.StartLatest && s.Identifier.Auth != nil && who == nil {

@@ -25,6 +25,8 @@ func (joining) StartCursor(_ []protocol.Selector, start wire.Start) string {
 	return ""
 }
 
+func (joining) CursorSalt() (wire.Salt, bool) { return wire.Salt{}, false }
+
 func TestAReaderOfNewEventsComesBackWithAPositionThatItMayAskFor(t *testing.T) {
 	s := &session.Service{Cursors: joining{}, Identifier: &access.Identifier{Auth: &auth.Auth{}}}
 	q := &query.Query{OnlyNew: true}
