@@ -20,7 +20,7 @@ type fault struct {
 
 var faults = []fault{
 	{"kill", time.Second, (*harness.Process).Kill, (*harness.Process).Start},
-	{"pause", time.Second, func(p *harness.Process) { p.Send(syscall.SIGSTOP) }, func(p *harness.Process) { p.Send(syscall.SIGCONT) }},
+	{"pause", time.Second, (*harness.Process).Freeze, func(p *harness.Process) { p.Send(syscall.SIGCONT) }},
 	{"stop", time.Second, (*harness.Process).Terminate, func(p *harness.Process) {
 		<-p.Exited
 		p.Start()
@@ -84,7 +84,7 @@ func TestAnEdgeNodeFindsTheNewLeader(t *testing.T) {
 	edge := harness.StartNode(t, "n4", "join", nodes[0].Gossip, "--role", "edge")
 	before := edge.Store("frozen", "before")
 	victim := harness.LeaderOf(t, nodes, "frozen")
-	victim.Send(syscall.SIGSTOP)
+	victim.Freeze()
 	watch := harness.StartWatch()
 	status, after := edge.Publish("frozen", "after", "Pushd-Event-Id", "after")
 	watch.WantWithin(t, 4*time.Second, "acknowledged again")

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -60,14 +59,6 @@ func startRelay(t testing.TB, servers string, args ...string) relayProcess {
 		}
 	})
 	return relayProcess{p}
-}
-
-// freeze waits until the process has stopped: its threads keep running for a moment after the signal.
-func (r relayProcess) freeze() {
-	r.Send(syscall.SIGSTOP)
-	if _, err := syscall.Wait4(r.Cmd.Process.Pid, nil, syscall.WUNTRACED, nil); err != nil {
-		r.T.Fatal(err)
-	}
 }
 
 // metric returns 0 while the relay is not listening.

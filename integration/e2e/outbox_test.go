@@ -190,7 +190,7 @@ func (s *outboxSite) testFaults(t *testing.T) {
 		strike(i, relays[i].Kill)
 		progress(relays[1-i])
 		relays[i] = start(i)
-		strike(i, relays[i].freeze)
+		strike(i, relays[i].Freeze)
 		progress(relays[1-i])
 		relays[i].Send(syscall.SIGCONT)
 		relays[i].awaitMetric("errors_total", 1) // the other relay could only continue because this one lost its session

@@ -145,6 +145,15 @@ func (p *Process) Terminate() { p.Send(syscall.SIGTERM) }
 
 func (p *Process) Send(sig syscall.Signal) { _ = p.Cmd.Process.Signal(sig) }
 
+// Freeze stops a running process until SIGCONT. It waits for that, since threads keep running for a moment after the signal.
+func (p *Process) Freeze() {
+	p.T.Helper()
+	p.Send(syscall.SIGSTOP)
+	if _, err := syscall.Wait4(p.Cmd.Process.Pid, nil, syscall.WUNTRACED, nil); err != nil {
+		p.T.Fatalf("freeze %s: %v", p.Name, err)
+	}
+}
+
 func (p *Process) HasEnded() bool {
 	select {
 	case <-p.Exited:
