@@ -1,6 +1,8 @@
 package subscriber
 
 import (
+	"errors"
+
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
@@ -21,16 +23,28 @@ func (h *Hub) CheckStart(topics []string, after string) error {
 	if len(current.Partitions) == 0 {
 		return NotJoinedError()
 	}
-	return newSubscription(h, selectors).state.addCursors(current, start)
+	err = newSubscription(h, selectors).state.addCursors(current, start, undecided)
+	ahead, isAhead := errors.AsType[*aheadError](err)
+	if !isAhead {
+		return err
+	}
+	switch h.judgePositions(ahead.positions) {
+	case cursorUsable:
+		return nil
+	case cursorLost:
+		return protocol.BadCursor.Errorf("the cursor follows a forced recovery that this cluster's data lacks; use another start position")
+	default:
+		return protocol.NoLeader.Errorf("the cursor is ahead of this node, and no leader has confirmed it; retry, or use another node")
+	}
 }
 
-// ConsumerState returns the state of a consumer that begins at a start.
+// ConsumerState returns the state of a consumer that begins at a start which [Hub.CheckStart] has accepted.
 func (h *Hub) ConsumerState(p *replica.Replica, selectors []protocol.Selector, start wire.Start, ordered bool) (consumer.State, error) {
 	if start.Kind == wire.StartLast {
 		return p.StartAtLast(selectors, start.N, ordered)
 	}
 	r := newSubscription(h, selectors).state
-	if err := r.addCursors(h.node.Catalog(), start); err != nil {
+	if err := r.addCursors(h.node.Catalog(), start, cursorUsable); err != nil {
 		return consumer.State{}, err
 	}
 	floor, covered := p.End(), false

@@ -11,8 +11,8 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// addCursors makes the reader's cursors from its start.
-func (r *readState) addCursors(current *catalog.Catalog, start wire.Start) error {
+// addCursors makes the reader's cursors from its start. judged is the verdict on its positions so far.
+func (r *readState) addCursors(current *catalog.Catalog, start wire.Start, judged verdict) error {
 	all := indices(len(r.selectors))
 	r.splits = uint8(len(current.Splits))
 	if start.Kind != wire.StartCursor {
@@ -31,8 +31,10 @@ func (r *readState) addCursors(current *catalog.Catalog, start wire.Start) error
 			return protocol.BadCursor.Errorf("the cursor names partition %d, this cluster has %d", c.Partition, len(current.Partitions))
 		}
 	}
-	if err := r.hub.checkRecoveries(current, &text); err != nil {
-		return err
+	if judged != cursorUsable {
+		if err := r.hub.checkPositions(&text); err != nil {
+			return err
+		}
 	}
 	inheritPositions(current, &text)
 	r.encoder.wide = text.Wide

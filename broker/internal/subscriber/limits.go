@@ -19,6 +19,10 @@ const (
 	MaxCursorText      = 3500 // characters that leave room for other headers in a response head of 4 KiB
 )
 
+// ordinaryLag is how many positions a cursor may be ahead of a node before the leader is asked. The leaps of two
+// recoveries differ by more if they are a second apart.
+const ordinaryLag = 1 << 16
+
 // Ephemeral events.
 const (
 	maxLiveBytes     = 32 << 20 // queued for one subscription

@@ -56,7 +56,10 @@ func TestACursorFromAnUnknownRecoveryKeepsTheSubscribersOptions(t *testing.T) {
 			t.Cleanup(s.Close)
 			return s
 		}
-		wantPoll(t, subscribe(Options{OnlyNew: true}), "gap a.1 0-0 epoch_changed")
+		listener := subscribe(Options{OnlyNew: true})
+		wantPoll(t, listener, "gap a.1 0-0 epoch_changed")
+		f.publish("a.1", "new")
+		wantPoll(t, listener, "new")
 		if _, err := subscribe(Options{OnGapError: true}).Poll(t.Context(), 10); protocol.CodeOf(err) != protocol.EventsGone {
 			t.Errorf("got %v, want events_gone", err)
 		}
@@ -91,5 +94,35 @@ func TestAnOnlyReplicaThatDoesNotServeYetRefutesNoCursor(t *testing.T) {
 		wantPoll(t, s)
 		f.serving.Store(true)
 		wantPoll(t, s, "new")
+	})
+}
+
+// The cluster has returned to a survivor that was recovered earlier, or with a slower clock.
+func TestACursorFromALongerLeapGetsAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		f.node.Catalog().ClusterID = wire.RecoveredID("c1", "mark")
+		f.apply("a.1", command.EncodeLostQuorum(time.Now().Add(-time.Second).UnixNano()))
+		f.publish("a.1", "new")
+		wantPoll(t, f.subscribe(newFixture(t, 1).cursorAfterRecovery(), "a.1"), "gap a.1 0-0 epoch_changed", "new")
+	})
+}
+
+func TestAConsumerStartsAtACursorOnlyIfTheLeaderHasItsRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, cursor := newFollower(t), newFixture(t, 1).cursorAfterRecovery()
+		check := func() error { return f.CheckStart([]string{"a.1"}, cursor) }
+		if err := check(); protocol.CodeOf(err) != protocol.BadCursor {
+			t.Errorf("an unknown recovery: got %v, want bad_cursor", err)
+		}
+		cursor = f.leader.cursorAfterRecovery()
+		f.cutOff.Store(true)
+		if err := check(); protocol.CodeOf(err) != protocol.NoLeader {
+			t.Errorf("without a leader: got %v, want no_leader", err)
+		}
+		f.cutOff.Store(false)
+		if err := check(); err != nil {
+			t.Errorf("the leader's recovery: %v", err)
+		}
 	})
 }

@@ -19,7 +19,8 @@ type preparation struct {
 	late    *lateStart    // nil unless the reader may not read history
 	starts  map[*partitionCursor]replica.StartPoint
 
-	delay startDelay // of a deferred subscription; certain then says that the leaders have responded
+	deferred bool    // it waits for a verdict on the cursor instead
+	verdict  verdict // written before done is closed
 }
 
 // lateStart keeps a reader that may not read history waiting while this node is not current: the end of a stale replica
@@ -53,7 +54,7 @@ func (c *partitionCursor) wouldGetHistory(p *replica.Replica) bool {
 
 // allowsStart reports whether starts can become positions.
 func (p *preparation) allowsStart() bool {
-	return p.delay == notDeferred && p.isDone() && (p.certain || p.late == nil || p.late.current.Load())
+	return !p.deferred && p.isDone() && (p.certain || p.late == nil || p.late.current.Load())
 }
 
 // cancel stops waiting for the node to become current. p may be nil.

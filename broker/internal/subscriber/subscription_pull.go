@@ -70,7 +70,7 @@ func (r *readState) pull(b *page) error {
 // selector. Only the last gap moves the reader's cursor. A reader that breaks off before is told of all of them again.
 func (r *readState) giveForeignGaps(b *page) error {
 	if r.options.has(failsOnGap) {
-		return protocol.EventsGone.Errorf("the cursor is from another cluster, so events may be missing; resume without on_gap=error, or use another start position")
+		return protocol.EventsGone.Errorf("the cursor is from another cluster or from data that a recovery has lost, so events may be missing; resume without on_gap=error, or use another start position")
 	}
 	for i, s := range r.selectors {
 		r.foreign = i < len(r.selectors)-1

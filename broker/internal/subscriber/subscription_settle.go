@@ -10,7 +10,8 @@ import (
 
 // Settle waits, for a second at most, until this node has every event that the reader must not miss: events that this
 // node has acknowledged, and events before the reader's cursor. A start that is not a cursor requires everything that
-// any node had acknowledged. A poll calls Settle before its first Pull. It does not wait once ctx has ended.
+// any node had acknowledged. A poll calls Settle before its first Pull. It does not wait once ctx has ended. A deferred
+// subscription first waits up to two seconds for its verdict.
 func (s *Subscription) Settle(ctx context.Context) {
 	waits := ctx.Err() == nil
 	if waits {

@@ -35,9 +35,7 @@ func (h *Hub) Subscribe(selectors []protocol.Selector, start wire.Start, o Optio
 	if start.Kind != wire.StartCursor {
 		r.arrived = h.node.Now().UnixNano()
 	}
-	if err := r.addCursors(current, start); delayOf(err) != notDeferred {
-		r.deferStart(current, err)
-	} else if err != nil {
+	if err := r.addCursors(current, start, undecided); err != nil && !r.deferStart(current, err) {
 		if r.foreign = start.Kind == wire.StartCursor && wire.IsForeignCursor(start.Cursor, r.salt); !r.foreign {
 			return nil, err
 		}
