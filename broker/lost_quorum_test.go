@@ -81,6 +81,26 @@ func TestPatternReadersAndReadersOfSeveralTopicsAreToldOfALostQuorumToo(t *testi
 	f.want(f.subscribe(several, "a", "b"), "gap a 0-0 epoch_changed", "gap b 0-0 epoch_changed", "3")
 }
 
+func TestEachLostQuorumIsReportedBeforeTheEventsThatFollowIt(t *testing.T) {
+	for _, selector := range []string{"a", "*"} {
+		f, gap := newFixture(t, 1), "gap "+selector+" 0-0 epoch_changed"
+		f.publish("a", "1")
+		first := f.want(f.subscribe("earliest", selector), "1")
+		f.loseQuorum()
+		f.publish("a", "2")
+		second := f.want(f.subscribe(first, selector), gap, "2")
+		f.publish("a", "3")
+		f.loseQuorum()
+		f.publish("a", "4")
+		f.loseQuorum()
+		f.loseQuorum()
+		f.publish("a", "5")
+		f.want(f.subscribe(first, selector), gap, "2", "3", gap, "4", gap, "5")
+		f.want(f.subscribe(second, selector), "3", gap, "4", gap, "5")
+		f.want(f.subscribe("earliest", selector), "1", "2", "3", "4", "5")
+	}
+}
+
 func TestAnEventFromBeforeALostQuorumIsStillKnownWhenItComesAgain(t *testing.T) {
 	f := newSurvivor(t)
 	p, err := f.try(protocol.Publish{Event: protocol.Event{Topic: "a", ID: "id3"}})

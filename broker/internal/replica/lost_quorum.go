@@ -28,15 +28,37 @@ func (p *Replica) continueWithoutQuorum(skipped uint64) {
 func (p *Replica) epochOf(t *topics.Topic) uint64 { return max(t.Epoch, p.lostQuorum) }
 
 // IsBetweenLostQuorums reports whether a record that a read returned follows one lost quorum and precedes another. A
-// partition remembers only the last, so the reader may have got no gap for the first.
+// replica of release 0.7 reports only the last, so the reader may have got no gap for the first.
 func IsBetweenLostQuorums(r *segment.Record) bool {
 	return leap.Min < r.Position && r.Position < r.Epoch
 }
 
-// gapsOfLostQuorum returns a gap for each selector of a reader that passes the position where the quorum was lost. p.mu
-// is held.
+// gapsOfLostQuorum returns the gaps of the lost quorums that a reader passes. The state has only the last one. An earlier
+// one shows as a leap between two records, and a reader must learn of it before it gets the second. p.mu is held.
 func (p *Replica) gapsOfLostQuorum(q *Query, upTo uint64) (gaps []Gap) {
-	if p.lostQuorum <= q.After || p.lostQuorum > upTo {
+	if p.lostQuorum <= q.After {
+		return nil
+	}
+	for at := p.beforeNextRecord(leap.Min); at < p.lostQuorum; at = p.beforeNextRecord(at + leap.Min) {
+		gaps = append(gaps, p.gapsOfLeap(q, at, upTo)...)
+	}
+	return append(gaps, p.gapsOfLeap(q, p.lostQuorum, upTo)...)
+}
+
+// beforeNextRecord returns the position just before the first record on file after a position, or the end of the
+// partition if there is none. p.mu is held.
+func (p *Replica) beforeNextRecord(after uint64) uint64 {
+	for _, s := range p.segments[p.segmentOf(after+1):] {
+		if i := s.After(after); i < s.Len() {
+			return s.Position(i) - 1
+		}
+	}
+	return p.position
+}
+
+// gapsOfLeap returns a gap for each selector if a read passes the position at. p.mu is held.
+func (p *Replica) gapsOfLeap(q *Query, at, upTo uint64) (gaps []Gap) {
+	if at <= q.After || at > upTo {
 		return nil
 	}
 	var names []string
@@ -57,7 +79,7 @@ func (p *Replica) gapsOfLostQuorum(q *Query, upTo uint64) (gaps []Gap) {
 	for _, name := range names {
 		gaps = append(gaps, Gap{
 			Topic: name, Epoch: p.lostQuorum, Reason: protocol.GapEpochChanged,
-			At: p.lostQuorum, Until: p.lostQuorum, Ended: p.lostQuorum, Over: true,
+			At: at, Until: at, Ended: at, Over: true,
 		})
 	}
 	return gaps
