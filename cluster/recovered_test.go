@@ -69,6 +69,21 @@ func TestARecoveredPartDoesNotStopTheWholeCluster(t *testing.T) {
 	})
 }
 
+// Each of these nodes would exit at its next start, so their status must not be healthy.
+func TestNodesThatKeepServingReportAListedSurvivorThatAbandonedThem(t *testing.T) {
+	inWorld(t, func(w *world) {
+		seeds := []string{gossipAt(1), gossipAt(2), gossipAt(3)}
+		serving := w.mustStartOf(1, "c~1.aa", nil, seeds...)
+		w.mustStartOf(2, "c~1.aa", nil, seeds...)
+		time.Sleep(10 * time.Second)
+		w.mustStartOf(3, "c~2.bb", nil, seeds...)
+		time.Sleep(time.Minute)
+		if got := serving.JoinList().Foreign(); len(got) != 1 || got[0].ClusterID != "c~2.bb" || !got[0].Listed {
+			w.Errorf("got %+v, want the listed survivor", got)
+		}
+	})
+}
+
 func TestTwoRecoveriesOfOneClusterNeverMix(t *testing.T) {
 	inWorld(t, func(w *world) {
 		first := w.mustStartOf(1, "c~1.aa", nil)
