@@ -131,17 +131,32 @@ func TestReadersOfAPartitionThatIsRecreatedEmptyAgainAreToldToo(t *testing.T) {
 	second.want(second.subscribe(cursor, "a"), "gap a 0-0 epoch_changed", "new")
 }
 
-func TestAWebhookPassesALostQuorumAtOnce(t *testing.T) {
-	f := newSurvivor(t)
-	p := f.publish("a", "4")
+// wantPlaces reads partition 0 as a webhook does, which must reach the end in a few steps.
+func (f *fixture) wantPlaces(events, gaps int) {
+	f.t.Helper()
 	part := f.logs[0].partition
 	after, found, told := uint64(0), 0, 0
 	for range 5 {
-		places, gaps, reached := part.Places(nil, after, p.Epoch+100, 10, func(string) bool { return true })
-		found, told, after = found+len(places), told+len(gaps), reached
+		places, lost, reached := part.Places(nil, after, part.End()+100, 10, func(string) bool { return true })
+		found, told, after = found+len(places), told+len(lost), reached
 	}
-	if found != 4 || told != 1 || after != part.End() {
-		t.Errorf("got %d places, %d gaps, up to %d, want 4, 1 and %d", found, told, after, part.End())
+	if found != events || told != gaps || after != part.End() {
+		f.t.Errorf("got %d places, %d gaps, up to %d, want %d, %d and %d", found, told, after, events, gaps, part.End())
+	}
+}
+
+func TestAWebhookPassesALostQuorumAtOnce(t *testing.T) {
+	f := newSurvivor(t)
+	f.publish("a", "4")
+	f.wantPlaces(4, 1)
+}
+
+func TestAWebhookGetsAGapForEachLostQuorumSinceItsTopicWasCreated(t *testing.T) {
+	f := newFixture(t, 1)
+	for gaps := range 3 {
+		f.loseQuorum()
+		f.publish("a", "x")
+		f.wantPlaces(gaps+1, gaps)
 	}
 }
 

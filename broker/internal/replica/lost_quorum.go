@@ -71,7 +71,7 @@ func (p *Replica) gapsOfLeap(q *Query, at, upTo uint64) (gaps []Gap) {
 		}
 	default:
 		for t := range p.allKnown() {
-			if len(names) < maxLostWithQuorum && t.Epoch <= p.lostQuorum && q.Scope.Covers(t.Name) {
+			if len(names) < maxLostWithQuorum && t.Epoch <= at && q.Scope.Covers(t.Name) {
 				names = append(names, t.Name)
 			}
 		}
