@@ -130,6 +130,13 @@ func (f *Feed) Latest(topic string, acked uint64) (position, offset uint64, dele
 	return f.upTo, i.last, i.deleted, true
 }
 
+// Position returns the last position that the feed's source has reported.
+func (f *Feed) Position() uint64 {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.upTo
+}
+
 // Reaches reports whether the feed can answer a query, is current, and has come to a position.
 func (f *Feed) Reaches(q *Query, position uint64) bool {
 	f.mu.RLock()

@@ -18,6 +18,7 @@ type verdict uint8
 const (
 	undecided verdict = iota
 	cursorUsable
+	cursorPlausible // no leader has responded
 	cursorLost
 )
 
@@ -40,7 +41,7 @@ func (h *Hub) checkPositions(text *wire.Cursor) error {
 	return &aheadError{ahead}
 }
 
-// isFarAhead reports whether a position follows a recovery, and is well beyond all that this node has or has heard of.
+// isFarAhead reports whether a position follows a recovery, and is well beyond the end that this node knows.
 func (h *Hub) isFarAhead(c wire.PartitionCursor) bool {
 	position := max(c.Position, c.Began)
 	if position <= leap.Min {
@@ -49,12 +50,14 @@ func (h *Hub) isFarAhead(c wire.PartitionCursor) bool {
 	end := h.node.Leaders.Acked.Get(c.Partition)
 	if p := h.node.Local(c.Partition); p != nil {
 		end = max(end, p.End())
+	} else if f := h.node.Feeds.Get(c.Partition); f != nil {
+		end = max(end, f.Position())
 	}
 	return position > end+ordinaryLag
 }
 
-// judgePositions compares positions with those of the leaders, for a second at most. Without a response it accepts
-// plausible ones, so that a partition without a quorum does not keep a subscriber from the others.
+// judgePositions compares positions with those of the leaders, for a second at most. A subscriber may use a plausible
+// cursor, so that a partition without a quorum does not keep it from the others. A consumer may not, since it stores it.
 func (h *Hub) judgePositions(ahead []wire.PartitionCursor) verdict {
 	ctx, cancel := context.WithTimeout(h.node.Running, settleTimeout)
 	defer cancel()
@@ -76,7 +79,7 @@ func (h *Hub) judgePositions(ahead []wire.PartitionCursor) verdict {
 	if slices.ContainsFunc(ahead, h.isImplausible) {
 		return undecided
 	}
-	return cursorUsable
+	return cursorPlausible
 }
 
 // isImplausible reports whether a position needs more recoveries than the cluster id counts. That refutes no cursor,

@@ -31,7 +31,7 @@ func (r *readState) addCursors(current *catalog.Catalog, start wire.Start, judge
 			return protocol.BadCursor.Errorf("the cursor names partition %d, this cluster has %d", c.Partition, len(current.Partitions))
 		}
 	}
-	if judged != cursorUsable {
+	if judged == undecided {
 		if err := r.hub.checkPositions(&text); err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ func (r *readState) deferStart(stale *catalog.Catalog, cause error) bool {
 	}
 	s, wait := r.Subscription, &preparation{done: make(chan struct{}), deferred: true}
 	r.preparation = wait
-	s.hub.node.Go(func() {
+	started := s.hub.node.Go(func() {
 		defer s.Wake()
 		defer close(wait.done)
 		if isAhead {
@@ -29,6 +29,9 @@ func (r *readState) deferStart(stale *catalog.Catalog, cause error) bool {
 			wait.verdict = s.hub.judgeRouting(len(stale.Partitions))
 		}
 	})
+	if !started { // the node is stopping, which the next pull reports
+		close(wait.done)
+	}
 	return true
 }
 

@@ -115,7 +115,7 @@ func TestAConsumerStartsAtACursorOnlyIfTheLeaderHasItsRecovery(t *testing.T) {
 		if err := check(); protocol.CodeOf(err) != protocol.BadCursor {
 			t.Errorf("an unknown recovery: got %v, want bad_cursor", err)
 		}
-		cursor = f.leader.cursorAfterRecovery()
+		cursor, f.node.Catalog().ClusterID = f.leader.cursorAfterRecovery(), wire.RecoveredID("c1", "mark")
 		f.cutOff.Store(true)
 		if err := check(); protocol.CodeOf(err) != protocol.NoLeader {
 			t.Errorf("without a leader: got %v, want no_leader", err)
