@@ -241,7 +241,7 @@ func (p *groupTransport) take(in inbound, b *burst) error {
 	}
 	switch q := in.command.(type) {
 	case *raft.TimeoutNowRequest:
-		p.mux.spawn(func() { p.takeOver(in) })
+		p.mux.spawn(func() { p.takeOver(in, q) })
 		return nil
 	case *raft.RequestPreVoteRequest:
 		p.replaceResigned(q)
@@ -259,10 +259,18 @@ func (p *groupTransport) queue(in inbound) error {
 }
 
 // takeOver makes this replica stand for election when the leader asks for that. If most voters do not answer this
-// replica, it refuses, and the leader stays.
-func (p *groupTransport) takeOver(in inbound) {
-	err := errNoMajority
-	if p.replica.reachesMost() {
+// replica, it refuses, and the leader stays. It also refuses a former leader: the request has no term, so
+// hashicorp/raft would depose the current one.
+func (p *groupTransport) takeOver(in inbound, q *raft.TimeoutNowRequest) {
+	sender, _ := splitReplicaID(string(q.ID))
+	reachesMost := p.replica.reachesMost() // first, since the leader may change while it waits
+	var err error
+	switch leader, known := p.replica.Leader(); {
+	case known && leader != sender:
+		err = fmt.Errorf("group %d has another leader", p.group)
+	case !reachesMost:
+		err = errNoMajority
+	default:
 		err = p.acceptTransfer(in)
 	}
 	if err != nil {

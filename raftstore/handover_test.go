@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 func TestALeaderTakesEntriesHoweverOftenAHandOverFailed(t *testing.T) {
@@ -36,6 +38,31 @@ func TestALeaderTakesEntriesHoweverOftenAHandOverFailed(t *testing.T) {
 		}
 		if err := lead.groups[1].TransferLeadership(ctx, ""); err != nil {
 			t.Errorf("to the one that answers: got %v", err)
+		}
+	})
+}
+
+// A leader that nobody can call does not learn that its transfer has succeeded, and asks again.
+func TestALateTransferByAFormerLeaderDeposesNobody(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.openAll(1)
+		c.propose(1, "a")
+		former := c.leader(1).groups[1]
+		if err := former.TransferLeadership(t.Context(), ""); err != nil {
+			t.Fatal(err)
+		}
+		c.propose(1, "b")
+		time.Sleep(time.Second)
+		term := former.Term()
+		for _, r := range former.Replicas() {
+			if r.ID == former.transport.id() {
+				continue
+			}
+			err := former.transport.TimeoutNow(raft.ServerID(r.ID), "", nil, new(raft.TimeoutNowResponse))
+			if time.Sleep(time.Second); err == nil || former.Term() != term {
+				t.Errorf("to %s: got %v and term %d, want a refusal and term %d", r.ID, err, former.Term(), term)
+			}
 		}
 	})
 }
