@@ -155,7 +155,7 @@ func (d delegate) admit(n Node) error {
 	if errors.Is(err, errUninvited) {
 		d.c.noteUninvited(n)
 	}
-	if errors.Is(err, ErrOtherCluster) || errors.Is(err, ErrGivenUp) {
+	if errors.Is(err, ErrOtherCluster) {
 		d.c.seeds.noteForeign(n)
 	}
 	return err

@@ -61,6 +61,9 @@ func (c *Cluster) noteRecovered(n Node, refusal error) {
 	if original, ok := c.Node(n.ID); givenUp && ok && original.State.Alive() && original.GossipAddr != n.GossipAddr {
 		return // n is a copy of a running member, and exits
 	}
+	if givenUp {
+		c.seeds.noteForeign(n)
+	}
 	c.mu.Lock()
 	serves := c.self.settled && !c.sawOther.IsZero()
 	again := c.turnedDown == refusal.Error()

@@ -111,6 +111,9 @@ func TestARecoveredCopyOfARunningNodeExitsAndHarmsNobody(t *testing.T) {
 		} else if !errors.Is(err, ErrTwice) {
 			w.Errorf("got %v, want ErrTwice", err)
 		}
+		if got := all[1].JoinList().Foreign(); len(got) > 0 {
+			w.Errorf("got %+v, want no report of the copy", got)
+		}
 		time.Sleep(10 * time.Second)
 		w.wantNoFatal(all...)
 		for _, c := range all {

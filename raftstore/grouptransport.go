@@ -259,8 +259,8 @@ func (p *groupTransport) queue(in inbound) error {
 }
 
 // takeOver makes this replica stand for election when the leader asks for that. If most voters do not answer this
-// replica, it refuses, and the leader stays. It also refuses a former leader: the request has no term, so
-// hashicorp/raft would depose the current one.
+// replica, it refuses, and the leader stays. It also refuses if it knows another leader: the request has no term, so
+// hashicorp/raft would depose that one.
 func (p *groupTransport) takeOver(in inbound, q *raft.TimeoutNowRequest) {
 	sender, _ := splitReplicaID(string(q.ID))
 	reachesMost := p.replica.reachesMost() // first, since the leader may change while it waits

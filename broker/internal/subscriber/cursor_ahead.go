@@ -18,7 +18,7 @@ type verdict uint8
 const (
 	undecided verdict = iota
 	cursorUsable
-	cursorPlausible // no leader has responded
+	cursorPlausible // not every leader has responded
 	cursorLost
 )
 

@@ -9,6 +9,7 @@ import (
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
 )
 
 // foreignReport is a node of another cluster that a member is in contact with.
@@ -26,7 +27,7 @@ func reportForeign(gossip *cluster.Cluster) (list []foreignReport) {
 	return list
 }
 
-// noteForeign adds the nodes of other clusters to a status. Only a listed one degrades the cluster:
+// noteForeign adds the nodes of other clusters to a status. Only a listed one or a later recovery degrades the cluster:
 // any other may just be looking for a former member whose address was reassigned.
 func noteForeign(s *protocol.ClusterStatus, nodes []foreignReport) {
 	noted := map[string]bool{}
@@ -36,13 +37,23 @@ func noteForeign(s *protocol.ClusterStatus, nodes []foreignReport) {
 		}
 		noted[n.Addr] = true
 		text := fmt.Sprintf("node %s at %s belongs to another cluster (%s)", n.Name, n.Addr, n.Cluster)
-		if slices.ContainsFunc(nodes, func(other foreignReport) bool { return other.Addr == n.Addr && other.Listed }) {
+		if isRecoveryOf(s.ClusterID, n.Cluster) {
+			s.Problems = append(s.Problems, text+", a forced recovery that has abandoned this one; a node that restarts while it runs can exit, "+
+				"so decide which cluster continues, stop the other, and keep its data directories")
+		} else if slices.ContainsFunc(nodes, func(other foreignReport) bool { return other.Addr == n.Addr && other.Listed }) {
 			s.Problems = append(s.Problems, text+" but is listed in --join; it may hold events that this cluster lacks, so keep its data directory; "+
 				"correct --join, or follow the recovery steps in that node's log")
 		} else {
 			s.Warnings = append(s.Warnings, text+", which is in contact with this one; check --join and that node's log")
 		}
 	}
+}
+
+// isRecoveryOf reports whether another cluster id has the same origin, and more recoveries.
+func isRecoveryOf(own, other string) bool {
+	origin, ours := wire.Recoveries(own)
+	otherOrigin, theirs := wire.Recoveries(other)
+	return origin == otherOrigin && ours < theirs
 }
 
 // adviseRebalance warns if a rebalance would move replicas. It is silent while nodes are down or leaving,

@@ -58,3 +58,11 @@ func TestASplitIsAdvisedIfNodesOutnumberPartitionsAndReplicas(t *testing.T) {
 		}
 	}
 }
+
+func TestALaterRecoveryIsAProblemEvenIfItIsNotListed(t *testing.T) {
+	s := protocol.ClusterStatus{ClusterID: "c~1.aa"}
+	noteForeign(&s, []foreignReport{{Addr: "a:1", Cluster: "c~2.bb"}, {Addr: "b:1", Cluster: "other~2.bb"}})
+	if len(s.Problems) != 1 || !strings.Contains(s.Problems[0], "has abandoned this one") || len(s.Warnings) != 1 {
+		t.Errorf("got the problems %q and the warnings %q, want the recovery and the unrelated cluster", s.Problems, s.Warnings)
+	}
+}
