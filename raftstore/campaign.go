@@ -214,6 +214,9 @@ func (p *groupTransport) pause(d time.Duration) bool { return pause(p.ctx, d) }
 
 // pause waits. It returns false if ctx has ended.
 func pause(ctx context.Context, d time.Duration) bool {
+	if d <= 0 { // in a synctest bubble, concurrent timers that are already due crash Go's race detector
+		return ctx.Err() == nil
+	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
