@@ -164,7 +164,11 @@ func (d *Dispatcher) noteGaps(n *reader, gaps []protocol.Gap) {
 			n.endpoint.gaps[g.Topic] = mergeGaps(before, g)
 		}
 		n.recordGap(g)
-		n.endpoint.noteError(d.now(), fmt.Sprintf("events %d to %d of %s were removed (%s) before they could be delivered", g.From, g.To, g.Topic, g.Reason))
+		loss := fmt.Sprintf("events %d to %d of %s were removed (%s) before they could be delivered", g.From, g.To, g.Topic, g.Reason)
+		if g.To == 0 {
+			loss = fmt.Sprintf("events of %s may be missing (%s)", g.Topic, g.Reason)
+		}
+		n.endpoint.noteError(d.now(), loss)
 	}
 	if len(gaps) > 0 {
 		n.lead.changed(0, 0)

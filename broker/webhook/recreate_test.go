@@ -34,6 +34,9 @@ func TestALostConsumerIsRecreatedAfterAGap(t *testing.T) {
 			c.publish("t.a", "before the takeover")
 			c.start(trusting)
 			time.Sleep(time.Second)
+			if got, err := c.Get(t.Context(), w.ID); err != nil || !strings.Contains(got.LastError, "may be missing") {
+				t.Errorf("%s: got the last error %q, %v, want a loss of unknown size", topic, got.LastError, err)
+			}
 			c.publish("t.a", "later")
 			time.Sleep(time.Second)
 			c.crashLeader()

@@ -2,6 +2,7 @@ package subscriber
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -123,6 +124,23 @@ func TestAConsumerStartsAtACursorOnlyIfTheLeaderHasItsRecovery(t *testing.T) {
 		f.cutOff.Store(false)
 		if err := check(); err != nil {
 			t.Errorf("the leader's recovery: %v", err)
+		}
+	})
+}
+
+func TestTheErrorForALossOfUnknownSizeNamesNoOffsets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		s, err := f.Subscribe(f.subscribe("latest", "a.1").Selectors(), wire.Start{Kind: wire.StartLatest}, Options{OnGapError: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		wantPoll(t, s)
+		f.cursorAfterRecovery()
+		_, err = s.Poll(t.Context(), 10)
+		if want := "events of a.1 may be missing"; protocol.CodeOf(err) != protocol.EventsGone || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want events_gone with %q", err, want)
 		}
 	})
 }

@@ -205,11 +205,13 @@ func (c *partitionCursor) giveGap(gaps []replica.Gap, upTo, entry uint64, b *pag
 	}
 	r := c.reader
 	if r.options.has(failsOnGap) && !g.IsDeletionNotice() {
-		from := fmt.Sprint(g.From)
-		if g.FromUnknown {
-			from = "up"
+		loss := fmt.Sprintf("events %d to %d of %s are gone", g.From, g.To, g.Topic)
+		if g.To == 0 {
+			loss = fmt.Sprintf("events of %s may be missing", g.Topic)
+		} else if g.FromUnknown {
+			loss = fmt.Sprintf("events up to %d of %s are gone", g.To, g.Topic)
 		}
-		return protocol.EventsGone.Errorf("events %s to %d of %s are gone (%s); resume without on_gap=error, or use another start position", from, g.To, g.Topic, g.Reason)
+		return protocol.EventsGone.Errorf("%s (%s); resume without on_gap=error, or use another start position", loss, g.Reason)
 	}
 	if len(gaps) > 1 {
 		upTo = min(upTo, gaps[1].At-1)
