@@ -277,7 +277,11 @@ func (l *leadership) awaitSave(last time.Time) bool {
 		case <-soon:
 			due = time.After(saveAfter)
 		case <-kick:
-			due, kick = time.After(saveApart-time.Since(last)), nil
+			wait := saveApart - time.Since(last)
+			if wait <= 0 {
+				return true
+			}
+			due, kick = time.After(wait), nil
 		case <-due:
 			return true
 		case <-l.urgent:

@@ -61,7 +61,11 @@ func (p *goroutinePoller) Wait(events []Event, until time.Time, block bool) []Ev
 	}
 	var expired <-chan time.Time
 	if !until.IsZero() {
-		t := time.NewTimer(time.Until(until))
+		wait := time.Until(until)
+		if wait <= 0 {
+			return events
+		}
+		t := time.NewTimer(wait)
 		defer t.Stop()
 		expired = t.C
 	}
