@@ -37,6 +37,7 @@ type ledger struct {
 
 	notified  int          // when it last got a gap for a deletion, as a serial number
 	newest    int          // id of the last delivered event
+	unwarned  bool         // that event precedes the last lost quorum, and no epoch_changed has followed it
 	delivered map[int]bool // by id
 	reported  map[int]int  // by id: when a gap covered it, as a serial number
 	excused   map[int]bool // by id: a gap of unknown range stands for it
@@ -184,7 +185,7 @@ func (o *oracle) isWarned(topic string) bool {
 }
 
 func (o *oracle) requireWarned(l *ledger, topic string) {
-	if o.crossesLostQuorum(l) && !o.isWarned(topic) {
+	if o.crossesLostQuorum(l) && (l.unwarned || !o.isWarned(topic)) {
 		fail("silent", "%s passes a lost quorum without epoch_changed", topic)
 	}
 }
@@ -211,6 +212,7 @@ func (o *oracle) receiveEvent(got *protocol.Event) {
 		o.requireWarned(l, got.Topic)
 	}
 	l.newest, l.delivered[e.id] = e.id, true
+	l.unwarned = e.stored < o.truth.lostQuorum
 }
 
 func (o *oracle) receiveGap(g *protocol.Gap) {
@@ -265,6 +267,7 @@ func (o *oracle) receiveUnknownGap(g *protocol.Gap) {
 		if !selector.Match(topic) {
 			continue
 		}
+		l.unwarned = l.unwarned && g.Reason != protocol.GapEpochChanged
 		for _, epoch := range o.truth.epochs[topic] {
 			for _, e := range epoch.events {
 				l.excused[e.id] = l.excused[e.id] || e.due != never || g.Reason == protocol.GapEpochChanged && e.stored < o.truth.lostQuorum
