@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pushd/pushd/broker"
+	stored "github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -37,6 +38,8 @@ type snapshot struct {
 	index int
 	state []byte // nil: there is none
 	files []broker.SnapshotFile
+
+	overdue []int // ids of events that it retains although their removal was due
 }
 
 // open restores the last snapshot and replays the log. Like a server, it then serves subscribers as soon as it has the
@@ -48,6 +51,9 @@ func (r *replica) open() {
 	if r.saved.state != nil {
 		if slices.ContainsFunc(r.saved.files, isMissing) {
 			c.truth.noteRemovedEarly(r.id, c.logs[r.id][r.saved.index].serial)
+			for _, id := range r.saved.overdue {
+				c.truth.rounded[id] = true
+			}
 		}
 		must(r.partition.Restore(bytes.NewReader(r.saved.state), ""))
 	}
@@ -90,7 +96,7 @@ func (r *replica) install(from *replica) {
 	defer r.node.mu.Unlock()
 	received := filepath.Join(r.node.dir, "received")
 	must(os.MkdirAll(received, 0o700))
-	r.saved, r.applied = snapshot{index: from.applied, state: from.saved.state}, from.applied
+	r.saved, r.applied = snapshot{index: from.applied, state: from.saved.state, overdue: from.saved.overdue}, from.applied
 	for _, f := range from.saved.files {
 		content, err := os.ReadFile(f.Path)
 		must(err)
@@ -104,7 +110,7 @@ func (r *replica) install(from *replica) {
 func persist(s *broker.PartitionSnapshot, index int) (snapshot, error) {
 	var state bytes.Buffer
 	err := s.Persist(&state)
-	return snapshot{index, state.Bytes(), s.Files()}, err
+	return snapshot{index: index, state: state.Bytes(), files: s.Files()}, err
 }
 
 func (r *replica) Propose(_ context.Context, data []byte) (any, error) {
@@ -137,14 +143,29 @@ func (r *replica) Snapshot() error {
 	if r.partition == nil {
 		return fs.ErrClosed
 	}
+	overdue := r.overdue()
 	s, err := r.partition.Snapshot()
 	if err != nil {
 		return err
 	}
 	if r.saved, err = persist(s, r.applied); err == nil {
+		r.saved.overdue = overdue
 		s.Committed()
 	}
 	return err
+}
+
+// overdue returns the ids of the events that expiry, which runs in the background, has yet to remove. cluster.mu is held.
+func (r *replica) overdue() (ids []int) {
+	for id, e := range r.node.truth.events {
+		if e.epoch.partition != r.id || e.due > r.serial() {
+			continue
+		}
+		if upTo, _, _ := (*stored.Replica)(r.partition).RemovedUpTo([]string{e.epoch.topic}); upTo[0] < e.position {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 func (r *replica) Established(context.Context) error {
