@@ -28,7 +28,8 @@ func (p *Replica) continueWithoutQuorum(skipped uint64) {
 func (p *Replica) epochOf(t *topics.Topic) uint64 { return max(t.Epoch, p.lostQuorum) }
 
 // IsBetweenLostQuorums reports whether a record that a read returned follows one lost quorum and precedes another. A
-// replica of release 0.7 reports only the last, so the reader may have got no gap for the first.
+// replica of release 0.7 reports only the last, and compaction can move the place of the first, so the reader may have
+// got no gap for it.
 func IsBetweenLostQuorums(r *segment.Record) bool {
 	return leap.Min < r.Position && r.Position < r.Epoch
 }
@@ -36,7 +37,7 @@ func IsBetweenLostQuorums(r *segment.Record) bool {
 // gapsOfLostQuorum returns the gaps of the lost quorums that a reader passes. The state has only the last one. An earlier
 // one shows as a leap between two records, and a reader must learn of it before it gets the second. p.mu is held.
 func (p *Replica) gapsOfLostQuorum(q *Query, upTo uint64) (gaps []Gap) {
-	if p.lostQuorum <= q.After {
+	if p.lostQuorum <= q.After || upTo < min(leap.Min, p.lostQuorum) {
 		return nil
 	}
 	for at := p.beforeNextRecord(leap.Min); at < p.lostQuorum; at = p.beforeNextRecord(at + leap.Min) {
