@@ -94,8 +94,12 @@ func (r *lateReader) subscribe(_ []protocol.Selector, start wire.Start, _ broker
 }
 
 func openLate(t *testing.T, b Broker, r *lateReader) *stream {
-	here := pipeInto(t, newServer(Options{Broker: b}, r.subscribe))
-	return (&raw{t, here, bufio.NewReader(here)}).stream("/v1/events?topic=a")
+	return openLateWith(t, Options{Broker: b}, r)
+}
+
+func openLateWith(t *testing.T, o Options, r *lateReader, headers ...string) *stream {
+	here := pipeInto(t, newServer(o, r.subscribe))
+	return (&raw{t, here, bufio.NewReader(here)}).stream("/v1/events?topic=a", headers...)
 }
 
 func TestAStreamBeginsWhenItsNodeHasJoined(t *testing.T) {
@@ -181,9 +185,9 @@ func TestAListenerThatTimesOutAsItsNodeJoinsGetsItsArrivalOrNoCursor(t *testing.
 		synctest.Test(t, func(t *testing.T) {
 			b, r := &lateSigner{}, &lateReader{joined: time.Now().Add(time.Hour)}
 			b.unsigned.Store(calls)
-			here := pipeInto(t, newServer(Options{Broker: b, Auth: openTestAuth(t, auth.Options{}, testSecret, "")}, r.subscribe))
+			o := Options{Broker: b, Auth: openTestAuth(t, auth.Options{}, testSecret, "")}
 			listener := bearer(token(t, ann(map[string][]string{"a": {"sub"}})))
-			got := (&raw{t, here, bufio.NewReader(here)}).stream("/v1/events?topic=a", listener[0]+": "+listener[1]+"\r\n").block()
+			got := openLateWith(t, o, r, listener[0]+": "+listener[1]+"\r\n").block()
 			if !strings.HasPrefix(got, "retry: ") || strings.Contains(got, "id: ") && !strings.Contains(got, "id: arrival\n") {
 				t.Errorf("joined after %d calls: got %q, want a refusal with the arrival or no id", calls, got)
 			}
