@@ -134,12 +134,15 @@ func (b *Broker) beginConsumer(ctx context.Context, p *replica.Replica, q Consum
 	if rewind := b.rewind.Load(); rewind != nil && q.Epoch > 1 && !q.Bounded {
 		return (*rewind)(ctx, q, func() (consumer.State, error) { return b.startOf(p, q) })
 	}
+	end := p.End() // before the start, or an event that is stored in between would be replayed even after "latest"
 	state, err := b.startOf(p, q)
 	if err != nil {
 		return err
 	}
-	if q.Bounded {
-		state.Until = max(p.End(), 1)
+	if q.Bounded && end == 0 {
+		state = consumer.State{Floor: 1, Until: 1} // an empty range, since an Until of 0 means no end
+	} else if q.Bounded {
+		state.Until = max(end, state.Floor)
 	} else if before, ok := p.Consumer(q.ID); ok {
 		state = before.State.GoBack(state)
 	}

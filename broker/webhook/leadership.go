@@ -234,7 +234,7 @@ func (d *Dispatcher) readOn(n *reader) {
 			}
 		}
 		if n.until == 1 && reached == 0 && len(places) == 0 {
-			reached = 1 // the replay of an empty partition ends at 1, because 0 means no end
+			reached = 1 // releases up to 0.7 store the replay of an empty partition as one from 0 to 1
 		}
 		n.Scanned = reached
 		n.Tail = n.until == 0 && reached >= n.lead.position
