@@ -82,6 +82,13 @@ func (x Probe) Rewrite() error {
 	return err
 }
 
+// Recount takes the records of other partitions out of the segments' counts, as the pass after a split does.
+func (x Probe) Recount() {
+	for _, s := range x.Contents().Segments {
+		x.p.recountShared(s)
+	}
+}
+
 // EndSegment makes the next entry begin a segment.
 func (x Probe) EndSegment() { x.p.endActiveSegment() }
 

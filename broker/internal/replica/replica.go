@@ -101,6 +101,8 @@ type Replica struct {
 	replaced   []string   // paths of files that compaction has replaced, and that snapshots may still name
 	removed    []string   // names of files that retention has removed, and that snapshots may still name
 
+	storedModulus uint16 // of the last snapshot; a restart repeats the splits since
+
 	erasure erasureSchedule
 }
 

@@ -21,14 +21,16 @@ const removedFile = "removed"
 const removedHead = "pushd-removed 1 %08x\n"
 
 // removeSegments deletes the files of segments that are no longer in the partition. It lists them in removedFile first.
-// If that fails, the files stay until the next snapshot. p.files is held.
+// If that fails, the files stay until the next snapshot. So they do after a split: a replica that repeats it needs the
+// records to tell which open events of consumers have moved. p.files is held.
 func (p *Replica) removeSegments(list []*segment.Segment) {
 	if len(list) == 0 {
 		return
 	}
 	p.mu.Lock()
+	splitsStored := p.storedModulus == p.Shard().Modulus
 	for _, s := range list {
-		if s.Len() > 0 { // no snapshot names an empty segment
+		if splitsStored && s.Len() > 0 { // no snapshot names an empty segment
 			p.removed = append(p.removed, filepath.Base(s.Path))
 		}
 	}
@@ -42,7 +44,7 @@ func (p *Replica) removeSegments(list []*segment.Segment) {
 		rested += rest
 		began := time.Now()
 		s.Close()
-		if err == nil {
+		if err == nil && splitsStored {
 			segment.Remove(s.Path)
 			took = time.Since(began)
 			continue

@@ -34,6 +34,7 @@ type Snapshot struct {
 	growing   *segment.Segment // the segment that takes more records; nil if there is none
 	replaced  []string         // paths of files that compaction had replaced before
 	removed   []string         // names of files that retention had removed before
+	modulus   uint16           // of the partition
 	shareTo   string           // the directory of the child that starts from this snapshot; "" for a partition's own
 }
 
@@ -60,7 +61,7 @@ func (p *Replica) Snapshot() (*Snapshot, error) {
 
 // capture copies the state, with a list that has count topics. p.mu is held, and all records are on file.
 func (p *Replica) capture(list []topics.Topic, count int) *Snapshot {
-	snapshot := &Snapshot{partition: p, replaced: slices.Clone(p.replaced), removed: slices.Clone(p.removed)}
+	snapshot := &Snapshot{partition: p, replaced: slices.Clone(p.replaced), removed: slices.Clone(p.removed), modulus: p.Shard().Modulus}
 	for _, s := range p.segments {
 		if s.Len() == 0 {
 			continue // the next entry creates it again, under the same name
@@ -111,6 +112,7 @@ func (s *Snapshot) Committed() {
 	p.removeReplaced(s.replaced)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.storedModulus = s.modulus
 	p.removed = slices.DeleteFunc(p.removed, func(name string) bool { return slices.Contains(s.removed, name) })
 }
 

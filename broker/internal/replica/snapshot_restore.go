@@ -55,6 +55,7 @@ func (p *Replica) Restore(state io.Reader, dir string) error {
 	if len(missing) > 0 && next.policies.isSwept() {
 		next.policies.unlogged.note(next.lostUpTo) // a sweep may have removed them after the snapshot
 	}
+	next.storedModulus = next.Shard().Modulus
 	next.becomeChild()
 	p.replaceState(next)
 	return nil
@@ -68,7 +69,7 @@ func (p *Replica) replaceState(next *Replica) {
 	}
 	p.lineage.Store(next.lineage.Load())
 	p.hold.Store(next.hold.Load())
-	p.replicatedState = next.replicatedState
+	p.replicatedState, p.storedModulus = next.replicatedState, next.storedModulus
 	p.removed, p.replaced, p.tail, p.written = next.removed, next.replaced, tail{}, 0
 	p.recentLosses = topics.Losses{Since: next.lostUpTo}
 	p.aging, p.limits, p.releases = aging{}, nil, nil
