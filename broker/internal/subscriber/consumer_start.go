@@ -28,7 +28,7 @@ func (h *Hub) CheckStart(topics []string, after string) error {
 	if !isAhead {
 		return err
 	}
-	switch h.judgePositions(ahead.positions) {
+	switch h.judgePositions(ahead.positions, checkStartTimeout) {
 	case cursorUsable:
 		return nil
 	case cursorLost:

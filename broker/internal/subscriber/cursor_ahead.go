@@ -3,6 +3,7 @@ package subscriber
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/pushd/pushd/broker/internal/leap"
 	"github.com/pushd/pushd/broker/internal/replica"
@@ -56,24 +57,32 @@ func (h *Hub) isFarAhead(c wire.PartitionCursor) bool {
 	return position > end+ordinaryLag
 }
 
-// judgePositions compares positions with those of the leaders, for a second at most. A subscriber may use a plausible
-// cursor, so that a partition without a quorum does not keep it from the others. A consumer may not, since it stores it.
-func (h *Hub) judgePositions(ahead []wire.PartitionCursor) verdict {
-	ctx, cancel := context.WithTimeout(h.node.Running, settleTimeout)
-	defer cancel()
+// askLeaders compares positions with those of the leaders. The result is undecided unless enough of them respond.
+func (h *Hub) askLeaders(ctx context.Context, ahead []wire.PartitionCursor) verdict {
 	var partitions []uint16
 	for _, c := range ahead {
 		partitions = append(partitions, c.Partition)
 	}
 	// Nobody is asked about a partition whose only replica is here, and its end is known only once it serves.
 	isOpening := func(id uint16) bool { return h.node.Leaders.HasAllAcked(id) && h.node.Local(id) == nil }
+	confirmed := h.node.Leaders.LearnPositions(ctx, partitions) && !slices.ContainsFunc(partitions, isOpening)
+	switch {
+	case !slices.ContainsFunc(ahead, h.isFarAhead):
+		return cursorUsable
+	case confirmed:
+		return cursorLost
+	}
+	return undecided
+}
+
+// judgePositions asks the leaders until a timeout. A subscriber may use a plausible cursor, so that a partition without
+// a quorum does not keep it from the others. A consumer may not, since it stores it.
+func (h *Hub) judgePositions(ahead []wire.PartitionCursor, timeout time.Duration) verdict {
+	ctx, cancel := context.WithTimeout(h.node.Running, timeout)
+	defer cancel()
 	for again := true; again; again = replica.Pause(ctx, remoteRetry) {
-		confirmed := h.node.Leaders.LearnPositions(ctx, partitions) && !slices.ContainsFunc(partitions, isOpening)
-		if !slices.ContainsFunc(ahead, h.isFarAhead) {
-			return cursorUsable
-		}
-		if confirmed {
-			return cursorLost
+		if judged := h.askLeaders(ctx, ahead); judged != undecided {
+			return judged
 		}
 	}
 	if slices.ContainsFunc(ahead, h.isImplausible) {

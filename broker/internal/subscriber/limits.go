@@ -19,6 +19,12 @@ const (
 	MaxCursorText      = 3500 // characters that leave room for other headers in a response head of 4 KiB
 )
 
+// Cursors that are ahead of this node.
+const (
+	checkStartTimeout = 10 * time.Second // for which a consumer's start waits for the leaders
+	recheckPause      = 5 * time.Second  // between the checks of a cursor that was accepted without them
+)
+
 // ordinaryLag is how many positions a cursor may be ahead of a node before the leader is asked. The leaps of two
 // recoveries differ by more if they are a second apart.
 const ordinaryLag = 1 << 16

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -21,18 +22,50 @@ func (r *readState) deferStart(stale *catalog.Catalog, cause error) bool {
 	s, wait := r.Subscription, &preparation{done: make(chan struct{}), deferred: true}
 	r.preparation = wait
 	started := s.hub.node.Go(func() {
-		defer s.Wake()
-		defer close(wait.done)
 		if isAhead {
-			wait.verdict = s.hub.judgePositions(ahead.positions)
+			wait.verdict = s.hub.judgePositions(ahead.positions, settleTimeout)
 		} else {
 			wait.verdict = s.hub.judgeRouting(len(stale.Partitions))
+		}
+		close(wait.done)
+		s.Wake()
+		if wait.verdict == cursorPlausible {
+			s.recheck(ahead.positions)
 		}
 	})
 	if !started { // the node is stopping, which the next pull reports
 		close(wait.done)
 	}
 	return true
+}
+
+// recheck asks the leaders about a plausible cursor until they respond. If it is lost, the subscription would wait beyond
+// the end of the log, so it fails with a temporary error. The client gets its gap when it resumes.
+func (s *Subscription) recheck(ahead []wire.PartitionCursor) {
+	running, judged := s.hub.node.Running, undecided
+	for judged == undecided && replica.Pause(running, recheckPause) && !s.isClosed() {
+		judged = s.hub.askLeaders(running, ahead)
+	}
+	if judged == cursorLost {
+		s.fail(protocol.NoLeader.Errorf("the cursor was accepted without a leader, and is ahead of the log; resume from it to get the gap"))
+	}
+}
+
+func (s *Subscription) isClosed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.closed
+}
+
+// fail makes the next pull return an error. Any goroutine may call it.
+func (s *Subscription) fail(err error) {
+	defer s.Wake()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == nil {
+		s.unpark()
+	}
+	s.state.failed = err
 }
 
 // resumeDeferred acts on the verdict. A lost cursor counts as one from another cluster.

@@ -144,3 +144,42 @@ func TestTheErrorForALossOfUnknownSizeNamesNoOffsets(t *testing.T) {
 		}
 	})
 }
+
+func TestACursorThatWasAcceptedWithoutALeaderIsCheckedOnceThereIsOne(t *testing.T) {
+	for _, lost := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFollower(t)
+			f.node.Catalog().ClusterID = wire.RecoveredID("c1", "mark")
+			issuer := f.leader
+			if lost {
+				issuer = newFixture(t, 1)
+			}
+			f.cutOff.Store(true)
+			s := f.subscribe(issuer.cursorAfterRecovery(), "a.1")
+			time.Sleep(time.Minute)
+			cursor := wantPoll(t, s).Cursor
+			f.cutOff.Store(false)
+			time.Sleep(10 * time.Second)
+			if f.leader.publish("a.1", "new"); !lost {
+				wantPoll(t, s, "new")
+				return
+			}
+			if _, err := s.Pull(10); protocol.CodeOf(err) != protocol.NoLeader {
+				t.Errorf("got %v, want an error after which clients resume", err)
+			}
+			wantPoll(t, f.subscribe(cursor, "a.1"), "gap a.1 0-0 epoch_changed", "old", "new")
+		})
+	}
+}
+
+func TestTheCheckOfAConsumersCursorWaitsForAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFollower(t)
+		cursor := f.leader.cursorAfterRecovery()
+		f.cutOff.Store(true)
+		defer time.AfterFunc(3*time.Second, func() { f.cutOff.Store(false) }).Stop()
+		if err := f.CheckStart([]string{"a.1"}, cursor); err != nil {
+			t.Error(err)
+		}
+	})
+}
