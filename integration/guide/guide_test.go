@@ -277,6 +277,9 @@ func (p *guidePage) local(text string) string {
 	})
 	text = addedPort.ReplaceAllStringFunc(text, func(flag string) string {
 		n, _ := strconv.Atoi(addedPort.FindStringSubmatch(flag)[1])
+		if gossip := n + 2; gossip >= harness.OffsetPorts {
+			p.t.Errorf("%s: %s selects ports beyond the %d that a page has", p.file, flag, harness.OffsetPorts)
+		}
 		return fmt.Sprint("--port-offset ", n+p.offset)
 	})
 	return otherPort.ReplaceAllStringFunc(text, func(port string) string {

@@ -4,33 +4,52 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 )
 
-// nodePortSpan is more than the distance between the first and the last port that a --port-offset selects.
-const nodePortSpan = 50
+// OffsetPorts is the number of consecutive ports that FreeOffset reserves: those that replace 7340 to 7399.
+const OffsetPorts = 60
 
-// FreeOffset is a --port-offset with which the ports of three nodes are free.
+// Blocks of ports have their own range, because single ports at random places would soon leave no block free.
+const (
+	firstSinglePort = 10_100 // browsers and fetch refuse port 10080
+	firstBlockPort  = endOfPorts - portBlocks*OffsetPorts
+	endOfPorts      = 20_000 // the scripts of cmd/pushd/cli, which run meanwhile, use 20,000 to 29,999
+	portBlocks      = 30
+)
+
+// blocksTried makes FreeOffset take the blocks in turn, so that it reuses each as late as possible.
+var blocksTried atomic.Int32
+
+// FreeOffset returns a --port-offset, and reserves its block of ports until the test ends.
 func FreeOffset(t *testing.T) int {
 	t.Helper()
-search:
-	for {
-		_, port, _ := strings.Cut(FreeAddr(t), ":")
-		first, _ := strconv.Atoi(port)
-		for _, i := range []int{1, 2, 10, 11, 12, 20, 21, 22, 30, 31, 32, 40, 41, 42} {
-			if !takeAddr(fmt.Sprint("127.0.0.1:", first+i)) {
-				continue search
-			}
+	start := os.Getpid() + int(blocksTried.Add(1))
+	for i := range portBlocks {
+		first := firstBlockPort + (start+i)%portBlocks*OffsetPorts
+		if takeBlock(first) {
+			t.Cleanup(func() { releasePorts(first, OffsetPorts) })
+			return first - 7340
 		}
-		return first - 7340
 	}
+	t.Fatalf("all %d blocks of ports are in use", portBlocks)
+	return 0
+}
+
+// takeBlock reserves all ports of a block, or none.
+func takeBlock(first int) bool {
+	for i := range OffsetPorts {
+		if !takePort(first + i) {
+			releasePorts(first, i)
+			return false
+		}
+	}
+	return true
 }
 
 // FreeAddr is a loopback address that nobody listens on just now, over TCP or
@@ -39,28 +58,41 @@ search:
 // whoever asked may not listen on it yet.
 func FreeAddr(t testing.TB) string {
 	t.Helper()
-	// Browsers and fetch refuse port 10080.
-	const lowest, ports = 10_100, 9_900 // the scripts of cmd/pushd/cli, which run meanwhile, use 20,000 to 29,999
 	for range 1000 {
-		addr := fmt.Sprint("127.0.0.1:", lowest+rand.IntN(ports-nodePortSpan))
-		if takeAddr(addr) {
-			return addr
+		if port := firstSinglePort + rand.IntN(firstBlockPort-firstSinglePort); takePort(port) {
+			return loopback(port)
 		}
 	}
 	t.Fatal("no free port found")
 	return ""
 }
 
-var takenAddrs sync.Map
+func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
 
-// takeAddr says whether the address is free, and was not taken before.
-func takeAddr(addr string) bool {
-	_, taken := takenAddrs.LoadOrStore(addr, true)
-	return !taken && reserve(addr) && isFree(addr)
+// takenPorts holds the ports of this process, which its own file locks do not exclude.
+var takenPorts sync.Map
+
+// takePort reserves a port, unless a test has reserved it or a process listens on it.
+func takePort(port int) bool {
+	if _, taken := takenPorts.LoadOrStore(port, true); taken {
+		return false
+	}
+	if setPortLock(port, syscall.F_WRLCK) != nil || !isFree(loopback(port)) {
+		releasePorts(port, 1)
+		return false
+	}
+	return true
 }
 
-// portLocks has one byte per port. A suite locks the bytes of its ports until it exits, so that no other suite takes the
-// port of a node that is down.
+func releasePorts(first, count int) {
+	for port := first; port < first+count; port++ {
+		_ = setPortLock(port, syscall.F_UNLCK) // otherwise the lock ends with the process
+		takenPorts.Delete(port)
+	}
+}
+
+// portLocks has one byte per port. A suite locks the bytes of its ports, so that no other suite takes the port of a node
+// that is down.
 var portLocks *os.File
 
 func openPortLocks(dir string) (err error) {
@@ -68,10 +100,9 @@ func openPortLocks(dir string) (err error) {
 	return err
 }
 
-// reserve locks the port of addr, and reports false if another process has it.
-func reserve(addr string) bool {
-	lock := syscall.Flock_t{Type: syscall.F_WRLCK, Start: int64(netip.MustParseAddrPort(addr).Port()), Len: 1}
-	return syscall.FcntlFlock(portLocks.Fd(), syscall.F_SETLK, &lock) == nil
+// setPortLock locks or unlocks a port. Locking fails if another process has the port.
+func setPortLock(port int, kind int16) error {
+	return syscall.FcntlFlock(portLocks.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: kind, Start: int64(port), Len: 1})
 }
 
 // isFree says whether nobody listens on the address, over TCP or UDP.
