@@ -3,7 +3,6 @@ package harness
 import (
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -77,7 +76,7 @@ func takePort(port int) bool {
 	if _, taken := takenPorts.LoadOrStore(port, true); taken {
 		return false
 	}
-	if setPortLock(port, syscall.F_WRLCK) != nil || !isFree(loopback(port)) {
+	if setPortLock(port, syscall.F_WRLCK) != nil || !isFree(port) {
 		releasePorts(port, 1)
 		return false
 	}
@@ -105,17 +104,24 @@ func setPortLock(port int, kind int16) error {
 	return syscall.FcntlFlock(portLocks.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: kind, Start: int64(port), Len: 1})
 }
 
-// isFree says whether nobody listens on the address, over TCP or UDP.
-func isFree(addr string) bool {
-	stream, err := net.Listen("tcp", addr)
+// isFree says whether nobody listens on a loopback port, over TCP or UDP.
+func isFree(port int) bool {
+	return canBind(syscall.SOCK_STREAM, port) && canBind(syscall.SOCK_DGRAM, port)
+}
+
+// canBind excludes forks, because a child would inherit the socket and keep the port busy until its exec. It cannot use
+// package net, which takes the same lock on macOS.
+func canBind(socketType, port int) bool {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	fd, err := syscall.Socket(syscall.AF_INET, socketType, 0)
 	if err != nil {
 		return false
 	}
-	_ = stream.Close()
-	packets, err := net.ListenPacket("udp", addr)
-	if err != nil {
+	defer func() { _ = syscall.Close(fd) }()
+	// Like net.Listen, ignore connections in TIME_WAIT.
+	if socketType == syscall.SOCK_STREAM && syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) != nil {
 		return false
 	}
-	_ = packets.Close()
-	return true
+	return syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}) == nil
 }

@@ -4,6 +4,7 @@ import (
 	"log"
 	"net"
 	"os"
+	"os/exec"
 	"testing"
 )
 
@@ -56,4 +57,26 @@ func TestABlockWithAListenerIsSkippedAndNotHeld(t *testing.T) {
 			t.Errorf("port %d is still reserved", port)
 		}
 	}
+}
+
+func TestProbingLeavesAPortFreeWhileProcessesStart(t *testing.T) {
+	port := 7340 + FreeOffset(t)
+	started := make(chan struct{})
+	defer func() { <-started }()
+	go func() {
+		defer close(started)
+		for range 100 {
+			if err := exec.Command("true").Run(); err != nil {
+				t.Error(err)
+			}
+		}
+	}()
+	for isFree(port) {
+		select {
+		case <-started:
+			return
+		default:
+		}
+	}
+	t.Error("the port is in use after a probe")
 }
