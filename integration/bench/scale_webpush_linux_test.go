@@ -15,15 +15,19 @@ import (
 )
 
 // BenchmarkScaleWebPushUsers sends one event to each of 10,000 and of 100,000 (PUSHD_USERS) users with a device each.
-// It fails if a message is missing, or if the larger run needs more than 1.5 times the CPU per message.
+// It fails if a message is missing, or if the larger run needs more than 1.5 times the CPU per message. The smaller
+// size runs before and after the larger one, so that a drift in the machine's speed affects both sides.
 func BenchmarkScaleWebPushUsers(b *testing.B) {
 	most := size(b, "PUSHD_USERS", 100_000)
 	var costs []float64
-	for _, n := range []int{most / 10, most} {
+	for _, n := range []int{most / 10, most, most / 10} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) { costs = append(costs, notifyEachUser(b, n)) })
 	}
-	if len(costs) == 2 && costs[1] > 1.5*costs[0] {
-		b.Errorf("got %.0f µs of CPU per message, want at most 1.5 times the %.0f µs of the smaller run", costs[1], costs[0])
+	if len(costs) != 3 { // a run failed, or was not selected
+		return
+	}
+	if small, large := (costs[0]+costs[2])/2, costs[1]; large > 1.5*small {
+		b.Errorf("got %.0f µs of CPU per message, want at most 1.5 times the %.0f µs of the smaller runs", large, small)
 	}
 }
 
