@@ -100,10 +100,16 @@ func BenchmarkScaleScheduledBurst(b *testing.B) {
 			b.Errorf("got the headers %v, want the offset after the type", h)
 		}
 	})
-	due := time.Now().Add(10 * time.Second)
+	began := time.Now()
+	due := began.Add(10*time.Second + time.Duration(n)*300*time.Microsecond) // several times what scheduling takes
 	l.scheduleEvents(n, func(int) string { return "burst" }, func(int) time.Time { return due })
-	if l.lastOffset("burst") > 0 {
-		b.Fatal("the events became due while they were being scheduled")
+	b.ReportMetric(time.Since(began).Seconds(), "scheduled-s")
+	published := l.lastOffset("burst")
+	if !time.Now().Before(due) {
+		b.Fatalf("scheduling took %v, so the events became due meanwhile", time.Since(began))
+	}
+	if published > 0 {
+		b.Fatalf("got %d events before their due time", published)
 	}
 	<-time.After(time.Until(due))
 	b.ReportMetric(l.publishP99(func() {
