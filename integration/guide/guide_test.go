@@ -155,8 +155,8 @@ var (
 	// guideStep is a comment or a code block, and whatever stands between it and the step before.
 	guideStep = regexp.MustCompile("(?ms)^<!-- ([a-z ]+?)(?:: (.*?))? -->$|^```(\\w*)\n(.*?)^```$")
 	nodePort  = regexp.MustCompile(`\b73[4-9]\d\b`)
-	otherPort = regexp.MustCompile(`\b(8000|900\d)\b`)
-	addedPort = regexp.MustCompile(`--port-offset (\d+)`)
+	otherPort = regexp.MustCompile(`\b(4318|8000|900\d)\b`)
+	addedPort = regexp.MustCompile(`--port-offset[ =](\d+)`)
 )
 
 // run takes the steps of the page.

@@ -60,15 +60,19 @@ func TestABlockWithAListenerIsSkippedAndNotHeld(t *testing.T) {
 }
 
 func TestProbingLeavesAPortFreeWhileProcessesStart(t *testing.T) {
+	runProcess := func() {
+		if err := exec.Command("true").Run(); err != nil {
+			t.Error(err)
+		}
+	}
+	runProcess() // the first start also tests for pidfd, with a clone that ignores syscall.ForkLock
 	port := 7340 + FreeOffset(t)
 	started := make(chan struct{})
 	defer func() { <-started }()
 	go func() {
 		defer close(started)
 		for range 100 {
-			if err := exec.Command("true").Run(); err != nil {
-				t.Error(err)
-			}
+			runProcess()
 		}
 	}()
 	for isFree(port) {
