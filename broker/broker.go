@@ -325,19 +325,16 @@ func (b *batcher) prepare(ctx context.Context) error {
 	if _, frozen := b.partition.Freeze(); frozen {
 		return errFrozen
 	}
-	return RetentionOf(b.broker).beforeProposal(ctx, b)
+	return b.awaitHandOver(ctx, RetentionOf(b.broker).beforeProposal(ctx, b))
 }
 
 // replicate proposes an entry after [batcher.prepare], and returns Apply's result.
 func (b *batcher) replicate(ctx context.Context, entry []byte) (any, error) {
 	result, err := b.log.Propose(ctx, entry)
-	if err != nil && protocol.CodeOf(err) == protocol.DiskFull && errors.Is(b.awaitWritable(ctx), ErrNotLeader) {
-		return nil, ErrNotLeader
-	}
 	if result == replica.ErrFrozen {
 		return nil, errFrozen
 	}
-	return result, err
+	return result, b.awaitHandOver(ctx, err)
 }
 
 // changeHere is proposeHere for an entry whose result is an error or nil.

@@ -2,9 +2,11 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/pushd/pushd/broker/internal/space"
+	"github.com/pushd/pushd/protocol"
 )
 
 // trimPatience is the longest that publishes wait for a backlog to be cut, each time that the disk gets nearly full.
@@ -26,11 +28,11 @@ func (b *batcher) awaitSpace(ctx context.Context) {
 	}
 }
 
-// handOverPatience is the longest that a publish waits for a leader with a full disk to hand its partition over.
+// handOverPatience is the longest that a write waits for a leader with a full disk to hand its partition over.
 const handOverPatience = 2 * time.Second
 
 // awaitWritable returns an error if this node's disk is full. Backlogs may fill it while a quorum has room. Another replica
-// then takes over, so the error is [ErrNotLeader], after which the publish is retried.
+// then takes over, so the error is [ErrNotLeader], after which the write is retried.
 func (b *batcher) awaitWritable(ctx context.Context) error {
 	err := b.log.Writable()
 	log, ok := b.log.(QuorumDiskLog)
@@ -41,9 +43,24 @@ func (b *batcher) awaitWritable(ctx context.Context) error {
 		if !log.IsLeader() {
 			return ErrNotLeader
 		}
-		if free, minimum := log.QuorumSpace(); free < minimum+minimum/10 || !Pause(ctx, retryPause) {
+		if free, minimum := log.QuorumSpace(); free < minimum+minimum/10 {
 			break // disks that are not known yet have no minimum, and are waited for
 		}
+		if !Pause(ctx, retryPause) {
+			return ErrNotLeader // the entry may also carry the writes of callers that can still retry
+		}
+	}
+	return err
+}
+
+// awaitHandOver returns the error of a proposal. If a full disk refused it, and another replica takes over or space is
+// freed meanwhile, it returns [ErrNotLeader] instead, so that the write is retried.
+func (b *batcher) awaitHandOver(ctx context.Context, err error) error {
+	if _, ok := b.log.(QuorumDiskLog); !ok || err == nil || protocol.CodeOf(err) != protocol.DiskFull {
+		return err
+	}
+	if now := b.awaitWritable(ctx); now == nil || errors.Is(now, ErrNotLeader) {
+		return ErrNotLeader
 	}
 	return err
 }
