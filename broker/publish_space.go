@@ -28,7 +28,7 @@ func (b *batcher) awaitSpace(ctx context.Context) {
 	}
 }
 
-// handOverPatience is the longest that a write waits for a leader with a full disk to hand its partition over.
+// handOverPatience is the longest that one attempt to write waits for a leader with a full disk to hand its partition over.
 const handOverPatience = 2 * time.Second
 
 // awaitWritable returns an error if this node's disk is full. Backlogs may fill it while a quorum has room. Another replica
@@ -39,24 +39,29 @@ func (b *batcher) awaitWritable(ctx context.Context) error {
 	if err == nil || !ok {
 		return err
 	}
-	for began := time.Now(); err != nil && time.Since(began) < handOverPatience; err = log.Writable() {
+	for began := time.Now(); err != nil; err = log.Writable() {
 		if !log.IsLeader() {
 			return ErrNotLeader
 		}
-		if free, minimum := log.QuorumSpace(); free < minimum+minimum/10 {
-			break // disks that are not known yet have no minimum, and are waited for
+		free, minimum := log.QuorumSpace() // both are zero until the other disks are known
+		late := time.Since(began) >= handOverPatience
+		if free < minimum+minimum/10 || late && minimum == 0 {
+			return err
 		}
-		if !Pause(ctx, retryPause) {
+		if late || !Pause(ctx, retryPause) {
 			return ErrNotLeader // the entry may also carry the writes of callers that can still retry
 		}
 	}
-	return err
+	return nil
 }
 
 // awaitHandOver returns the error of a proposal. If a full disk refused it, and another replica takes over or space is
 // freed meanwhile, it returns [ErrNotLeader] instead, so that the write is retried.
 func (b *batcher) awaitHandOver(ctx context.Context, err error) error {
-	if _, ok := b.log.(QuorumDiskLog); !ok || err == nil || protocol.CodeOf(err) != protocol.DiskFull {
+	if err == nil || protocol.CodeOf(err) != protocol.DiskFull {
+		return err
+	}
+	if _, ok := b.log.(QuorumDiskLog); !ok {
 		return err
 	}
 	if now := b.awaitWritable(ctx); now == nil || errors.Is(now, ErrNotLeader) {

@@ -11,14 +11,22 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// fullLeaderLog refuses every entry. The disks of its quorum have quorumFree bytes, and need 100.
+const unknownSpace = -1
+
+// fullLeaderLog refuses every entry. The disks of its quorum have quorumFree bytes, or unknownSpace, and need 100.
 type fullLeaderLog struct {
 	*memoryLog
 	quorumFree int64
 }
 
 func (l fullLeaderLog) Propose(context.Context, []byte) (any, error) { return nil, l.Writable() }
-func (l fullLeaderLog) QuorumSpace() (free, minimum int64)           { return l.quorumFree, 100 }
+
+func (l fullLeaderLog) QuorumSpace() (free, minimum int64) {
+	if l.quorumFree == unknownSpace {
+		return 0, 0
+	}
+	return l.quorumFree, 100
+}
 
 func (fullLeaderLog) Writable() error              { return protocol.DiskFull.Errorf("the disk is full") }
 func (fullLeaderLog) Space() (free, minimum int64) { return 0, 100 }
@@ -26,7 +34,7 @@ func (fullLeaderLog) Snapshot() error              { return nil }
 func (fullLeaderLog) Shrink()                      {}
 func (fullLeaderLog) Erase()                       {}
 
-func TestAFullLeaderRefusesAWriteOnlyIfNoReplicaTakesOver(t *testing.T) {
+func TestAFullLeaderRefusesAWriteUnlessAQuorumHasRoom(t *testing.T) {
 	for name, c := range map[string]struct {
 		quorumFree              int64
 		handOver, timeout, took time.Duration
@@ -34,7 +42,8 @@ func TestAFullLeaderRefusesAWriteOnlyIfNoReplicaTakesOver(t *testing.T) {
 	}{
 		"handover":            {1000, time.Second, time.Minute, time.Second, true},
 		"an impatient caller": {1000, time.Second, time.Second / 5, time.Second / 5, true},
-		"no handover":         {1000, time.Hour, time.Minute, handOverPatience, false},
+		"a slow handover":     {1000, 2 * handOverPatience, time.Minute, handOverPatience, true},
+		"unknown disks":       {unknownSpace, time.Hour, time.Minute, handOverPatience, false},
 		"a full quorum":       {0, time.Hour, time.Minute, 0, false},
 	} {
 		for _, policies := range []string{"current", "outdated"} {
