@@ -52,10 +52,29 @@ func TestPendingEventsSurviveARestoreAndASaveUnchanged(t *testing.T) {
 	}
 	want[1].Event.Data = []byte{0xff, 0}
 	want[2].Event.ContentType, want[2].Event.Data = "application/json", []byte(`{"a": "<b>"}`)
-	want[3].Event.ContentType, want[3].Event.Data = "text/plain", bytes.Repeat([]byte{1}, protocol.MaxEventBytes) // the longest in JSON
+	wantRestoredAndSaved(t, want)
+	if got := strings.Count(mustPushd(t, "", "scheduled", "ls", "--limit", "1020"), " note "); got != 1020 {
+		t.Errorf("listed %d events, want 1020", got)
+	}
+}
+
+func TestTheLargestPendingEventSurvivesARestoreAndASave(t *testing.T) {
+	t.Setenv("PUSHD_SERVER", startNode(t))
+	due := time.Now().Add(time.Hour).UTC()
+	event := func(key string, data []byte) protocol.ScheduledEvent {
+		return protocol.ScheduledEvent{Key: key, Due: due, Event: protocol.Event{Topic: "t", ID: key, ContentType: "text/plain", Data: data}}
+	}
+	longestInJSON := bytes.Repeat([]byte{1}, protocol.MaxEventBytes)
+	wantRestoredAndSaved(t, []protocol.ScheduledEvent{event("a", []byte("before")), event("b", longestInJSON), event("c", []byte("after"))})
+	wantPrinted(t, `\nt +a .*\nt +b .*\nt +c `, "scheduled", "ls")
+}
+
+// wantRestoredAndSaved restores pending events, and checks that a new backup has them unchanged.
+func wantRestoredAndSaved(t *testing.T, want []protocol.ScheduledEvent) {
+	t.Helper()
 	path := pendingBackup(t, want)
-	wantPrinted(t, "restored 1050 pending events", "snapshot", "restore", path)
-	wantPrinted(t, "saved 1050 pending events", "snapshot", "save", path)
+	wantPrinted(t, fmt.Sprintf("restored %d pending events", len(want)), "snapshot", "restore", path)
+	wantPrinted(t, fmt.Sprintf("saved %d pending events", len(want)), "snapshot", "save", path)
 	saved, err := os.ReadFile(path)
 	if err != nil || !bytes.HasPrefix(saved, []byte("pushdsnp\x10")) {
 		t.Fatalf("got %.12q, %v, want format 16", saved, err)
@@ -71,9 +90,6 @@ func TestPendingEventsSurviveARestoreAndASaveUnchanged(t *testing.T) {
 	})
 	if err != nil || len(want) > 0 {
 		t.Errorf("%d events are missing, error %v", len(want), err)
-	}
-	if got := strings.Count(mustPushd(t, "", "scheduled", "ls", "--limit", "1020"), " note "); got != 1020 {
-		t.Errorf("listed %d events, want 1020", got)
 	}
 }
 
