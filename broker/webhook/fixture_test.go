@@ -22,6 +22,7 @@ import (
 type memoryLog struct {
 	partition *broker.Partition
 	refuse    atomic.Int32 // as many progress entries have an unknown outcome
+	yielding  atomic.Bool  // progress entries are refused, as during a handover
 	full      atomic.Bool  // all other entries are refused
 
 	mu      sync.Mutex // guards what follows
@@ -38,6 +39,9 @@ func (l *memoryLog) Propose(_ context.Context, entry []byte) (any, error) {
 	kind := entry[1]
 	if kind == progressKind && l.refuse.Add(-1) >= 0 {
 		return nil, broker.ErrOutcomeUnknown
+	}
+	if kind == progressKind && l.yielding.Load() {
+		return nil, broker.ErrNotLeader
 	}
 	if kind != progressKind && l.full.Load() {
 		return nil, protocol.DiskFull.Errorf("the disk is full")

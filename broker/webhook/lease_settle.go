@@ -3,6 +3,8 @@ package webhook
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/pushd/pushd/broker"
@@ -59,7 +61,11 @@ func (d *Dispatcher) settle(ctx context.Context, c *pulls.Call) (r pulls.Reply, 
 	}
 	d.enqueue(readers[0].endpoint)
 	d.mu.Unlock()
-	return r, cmp.Or(readers[0].lead.await(ctx, commits...), err)
+	err = cmp.Or(readers[0].lead.await(ctx, commits...), err)
+	if errors.Is(err, broker.ErrNotLeader) { // if this node goes on leading, its next entry stores the changes
+		err = fmt.Errorf("%w: %v", broker.ErrOutcomeUnknown, err)
+	}
+	return r, err
 }
 
 // routingOf returns the routing table, and whether it has all splits of a partition. Without them, an event that has

@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pushd/pushd/broker/internal/progress"
@@ -42,4 +43,22 @@ func (w *workers) leaseFromTwoReaders() (stale, current string) {
 		w.t.Fatal(err)
 	}
 	return stale, w.wantPull("a/1#1")[0]
+}
+
+func TestAReleaseDuringAnAbandonedHandoverSucceeds(t *testing.T) {
+	testWorkers(t, 1, protocol.ConsumerSpec{}, func(t *testing.T, w *workers) {
+		w.publish("a", "x")
+		receipts := w.wantPull("a/1#1")
+		w.logs[0].yielding.Store(true)
+		pulled := make(chan int, 1)
+		go func() {
+			synctest.Wait() // until the release pauses before its retry
+			w.logs[0].yielding.Store(false)
+			pulled <- len(w.pullFrom(w.edge, 1, 0).Events)
+		}()
+		w.wantSettled("", pulls.OpRelease, 0, receipts...)
+		if got := <-pulled; got != 1 {
+			t.Errorf("another worker pulled %d events, want the released one", got)
+		}
+	})
 }
