@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/pushd/pushd/broker/internal/space"
@@ -49,7 +50,7 @@ func (b *batcher) awaitWritable(ctx context.Context) error {
 			return err
 		}
 		if late || !Pause(ctx, retryPause) {
-			return ErrNotLeader // the entry may also carry the writes of callers that can still retry
+			return retryable(err) // the entry may also carry the writes of callers that can still retry
 		}
 	}
 	return nil
@@ -65,7 +66,10 @@ func (b *batcher) awaitHandOver(ctx context.Context, err error) error {
 		return err
 	}
 	if now := b.awaitWritable(ctx); now == nil || errors.Is(now, ErrNotLeader) {
-		return ErrNotLeader
+		return retryable(err)
 	}
 	return err
 }
+
+// retryable turns a full disk's refusal into [ErrNotLeader]. It keeps the text, but not the code, which would be final.
+func retryable(refusal error) error { return fmt.Errorf("%w: %v", ErrNotLeader, refusal) }

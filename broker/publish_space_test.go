@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -64,6 +65,9 @@ func TestAFullLeaderRefusesAWriteUnlessAQuorumHasRoom(t *testing.T) {
 					_, err := f.proposeHere(ctx, 0, nil)
 					if errors.Is(err, ErrNotLeader) != c.retry || (protocol.CodeOf(err) == protocol.DiskFull) == c.retry {
 						t.Errorf("got %v, want a retry at the next leader: %t", err, c.retry)
+					}
+					if c.took < c.handOver && (err == nil || !strings.Contains(err.Error(), "the disk is full")) {
+						t.Errorf("got %v, want the cause", err)
 					}
 					if took := time.Since(began); took < c.took || took > c.took+retryPause {
 						t.Errorf("got the result after %v, want %v", took, c.took)
