@@ -62,7 +62,8 @@ func (d *Dispatcher) settle(ctx context.Context, c *pulls.Call) (r pulls.Reply, 
 	d.enqueue(readers[0].endpoint)
 	d.mu.Unlock()
 	err = cmp.Or(readers[0].lead.await(ctx, commits...), err)
-	if errors.Is(err, broker.ErrNotLeader) { // if this node goes on leading, its next entry stores the changes
+	if errors.Is(err, broker.ErrNotLeader) && slices.Contains(r.Codes, "") {
+		// If this node goes on leading, its next entry stores what the receipts have changed.
 		err = fmt.Errorf("%w: %v", broker.ErrOutcomeUnknown, err)
 	}
 	return r, err

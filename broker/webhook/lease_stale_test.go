@@ -62,3 +62,15 @@ func TestAReleaseDuringAnAbandonedHandoverSucceeds(t *testing.T) {
 		}
 	})
 }
+
+func TestAReceiptStaysStaleDuringAHandover(t *testing.T) {
+	testWorkers(t, 1, protocol.ConsumerSpec{}, func(t *testing.T, w *workers) {
+		w.publish("a", "x")
+		stale := w.wantPull("a/1#1")
+		w.wantSettled("", pulls.OpRelease, 0, stale...)
+		w.wantPull("a/1#1")
+		w.logs[0].yielding.Store(true)
+		time.AfterFunc(time.Second, func() { w.logs[0].yielding.Store(false) })
+		w.wantSettled(protocol.LeaseLost, pulls.OpNack, 0, stale...)
+	})
+}
