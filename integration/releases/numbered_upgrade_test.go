@@ -14,10 +14,8 @@ import (
 	"github.com/pushd/pushd/integration/internal/harness"
 )
 
-const lastWithoutNumberedBatches = "2086b73d"
-
 func TestPublishesWithoutIDsEndRollbackOnlyAfterTheUpgrade(t *testing.T) {
-	nodes := aged.StartRelease(t, lastWithoutNumberedBatches, "")
+	nodes := aged.StartRelease(t, aged.LastWithoutNumberedBatches, "")
 	release, published := nodes[0].Program, 0
 	publish := func() {
 		for _, p := range nodes {

@@ -20,7 +20,8 @@ import (
 // snapshot, partition snapshots, an expired and a compacted segment, policies above and below the defaults, a deleted
 // policy, a deleted topic, and webhooks with a backlog and pending retries. It is built through the HTTP API with
 // default settings, so the program of any release can be aged. Releases that have them add senders, topic ends,
-// revocations, webhook owners, a split, consumers with jobs in every state, held backlogs, devices and pending events.
+// revocations, webhook owners, a split, consumers with jobs in every state, held backlogs, devices, pending events and
+// publishes without ids.
 
 // aged records what an aged cluster must still hold.
 type History struct {
@@ -66,7 +67,7 @@ func NewHistory() *History {
 func (a *History) Age(t *testing.T, release string, nodes []*harness.Process) {
 	t.Helper()
 	p := nodes[0]
-	a.storeFeatures(p, release, "snapshot")
+	a.storeFeatures(nodes, release, "snapshot")
 	p.Put("/v1/policies/aged.**", `{`+century+`}`)
 	p.Put("/v1/policies/aged.pardoned", `{"max_age":"1s","max_events":3}`)
 	churnCatalog(t, nodes)
@@ -103,7 +104,7 @@ func (a *History) Age(t *testing.T, release string, nodes []*harness.Process) {
 		p.BeginSplit(Partitions)
 		p.WaitSplit(Partitions)
 	}
-	a.storeFeatures(p, release, "log")
+	a.storeFeatures(nodes, release, "log")
 	for topic := range a.Kept { // these are in the log only
 		if a.Backlogs[topic] == "" {
 			a.Publish(p, topic, 1, 0)
@@ -121,7 +122,8 @@ func (a *History) Age(t *testing.T, release string, nodes []*harness.Process) {
 }
 
 // storeFeatures stores what a release has beyond events, policies and webhooks.
-func (a *History) storeFeatures(p *harness.Process, release, stage string) {
+func (a *History) storeFeatures(nodes []*harness.Process, release, stage string) {
+	p := nodes[0]
 	p.T.Helper()
 	if hasApplications(release) {
 		a.storeApplications(p, stage)
@@ -137,6 +139,9 @@ func (a *History) storeFeatures(p *harness.Process, release, stage string) {
 	}
 	if isLater(release, LastWithoutSchedules) {
 		a.storePending(p, stage)
+	}
+	if isLater(release, LastWithoutNumberedBatches) {
+		a.storeUnnamed(nodes, stage)
 	}
 }
 
