@@ -189,7 +189,7 @@ func consumerInfo(p *replica.Replica, q ConsumerQuery, policies *catalog.Catalog
 		}
 		if info.Risk == "" {
 			info.Risk = p.RetentionRisk(id, &c.State, selectors, policies)
-			info.ShortOfSpace = p.Space().LimitsAgeOf(id)
+			info.ShortOfSpace = p.Space().RefusesFor(id)
 		}
 		for _, o := range c.State.Open {
 			if o.Tries > o.Attempts && o.Next > now.UnixMilli() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/space"
 )
 
 // retain applies retention four times a second until the broker closes.
@@ -19,6 +20,7 @@ func (b *Broker) retain() {
 				b.sendTime(p, now)
 			}
 			b.logTrims(p)
+			b.logCuts(p)
 		}
 	}
 }
@@ -57,6 +59,14 @@ func (b *Broker) logTrims(p *replica.Replica) {
 			}
 		}
 	})
+}
+
+// logCuts tells the operator of unfinished events that this node has removed as a partition's leader.
+func (b *Broker) logCuts(p *replica.Replica) {
+	if cut, due := p.TakeCut(time.Now()); due {
+		b.options.Log.Warn("removed events that a webhook or consumer had not finished, because their topic or the disk is full",
+			"partition", p.ID(), "events", cut.Events, "first_topic", cut.Topic, "low_on_space", p.Space().Level > space.Ample)
+	}
 }
 
 // tidy proposes checksums and topics to forget for the partitions that this node leads, until the broker closes. A

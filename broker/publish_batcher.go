@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/internal/replica"
@@ -22,8 +21,6 @@ type batcher struct {
 	partition *replica.Replica
 	log       Log
 	duties
-
-	nearlyFullSince atomic.Pointer[time.Time] // see [batcher.awaitSpace]; nil: the disk has room
 
 	mu        sync.Mutex // guards what follows
 	waiting   []*submission
@@ -85,8 +82,8 @@ func (b *Broker) servePublish(ctx context.Context, req []byte) ([]byte, error) {
 // submit stores a batch and returns the result of each proposal. The end of ctx does not affect other batches. The
 // caller must not change the batch any more.
 func (b *batcher) submit(ctx context.Context, s *submission) ([]command.Result, error) {
-	b.awaitSpace(ctx)
-	if err := b.awaitWritable(ctx); err != nil {
+	noteSpace(b.partition, b.log) // the bounds of backlogs depend on it
+	if err := b.awaitHandOver(ctx, b.log.Writable()); err != nil {
 		return nil, err
 	}
 	b.mu.Lock()

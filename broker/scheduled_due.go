@@ -25,7 +25,7 @@ func (b *batcher) publishDue() {
 	now := b.broker.options.Now
 	began := now()
 	for b.partition.PendingStats(began).HasDue && !now().Before(began) { // the clock may be set back meanwhile
-		b.awaitSpace(b.broker.running)
+		noteSpace(b.partition, b.log)
 		entry := command.EncodePublishDue(now().UnixNano(), command.MaxEvents, maxBatchBytes)
 		if b.log.Writable() != nil || !b.broker.proposeOptional(b.partition.ID(), entry) || b.broker.batcherOf(b.partition.ID()) != b {
 			return

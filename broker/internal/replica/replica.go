@@ -72,7 +72,7 @@ type Replica struct {
 	suspected    atomic.Bool               // see [Replica.Suspect]
 	space        spaceState                // has its own lock
 	overdue      sync.Map                  // an [overdueSearch] by consumer id
-	droppableAt  atomic.Pointer[time.Time] // see [Replica.HasDroppableBacklog]
+	cuts         cuts                      // that this replica has made as the leader
 	retainUntil  atomic.Pointer[time.Time] // no segment is rewritten before this time
 
 	mu sync.RWMutex // guards what follows, but not the segments' unwritten bytes

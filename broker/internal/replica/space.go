@@ -24,9 +24,14 @@ type Space struct {
 // GivesWay reports whether the ordinary limits apply to a holder's events, in the topics that do not refuse publishes for it.
 func (s Space) GivesWay(holder string) bool { return s.Held[holder] >= s.LargeBacklog }
 
-// LimitsAgeOf is [space.Rules.LimitsAge] for a holder. That removes nothing, so a backlog counts as large until it is measured.
+// RefusesFor reports whether an old job makes a consumer's topics refuse publishes. A new leader has yet to measure the
+// backlogs, and refuses nothing on a guess.
+func (s Space) RefusesFor(consumer string) bool { return s.LimitsAge(s.Held[consumer]) }
+
+// LimitsAgeOf is [space.Rules.LimitsAge] for a holder's dead letters. That only delays them, so a backlog counts as large until
+// it is measured.
 func (s Space) LimitsAgeOf(holder string) bool {
-	return s.LimitsAge(s.Held[holder]) || s.Level > space.Ample && s.Held == nil
+	return s.RefusesFor(holder) || s.Level > space.Ample && s.Held == nil
 }
 
 // spaceState has the latest measurements.

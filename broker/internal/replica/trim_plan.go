@@ -35,6 +35,7 @@ type trimPlan struct {
 	trim     command.Trim
 	included map[string]bool
 	events   int
+	cut      Cut
 }
 
 // Trims yields the entries that bring held topics within their limits. The leader must apply each before it takes the
@@ -48,10 +49,13 @@ func (p *Replica) Trims() iter.Seq[*command.Trim] {
 		plan.queue = p.watched.takeFresh()
 		plan.limitDeadLetters()
 		for plan.hasNext() {
-			plan.trim, plan.included, plan.events = command.Trim{Sequence: plan.logged.sequence}, map[string]bool{}, 0
+			plan.trim, plan.included, plan.events, plan.cut = command.Trim{Sequence: plan.logged.sequence}, map[string]bool{}, 0, Cut{}
 			p.viewInParts(plan.step)
 			if len(plan.trim.Topics) == 0 || !yield(&plan.trim) {
 				return
+			}
+			if p.Policies().sequence == plan.logged.sequence { // otherwise Apply may have ignored the entry
+				p.cuts.add(plan.cut)
 			}
 		}
 	}
@@ -124,29 +128,20 @@ func (plan *trimPlan) add(name string) {
 	if plan.logged.yieldsDeadLetters(name) {
 		rule.maxBytes = min(rule.maxBytes, plan.deadLetterBytes)
 	}
-	upTo, events := rule.cut(p, t, maxTrimEvents-plan.events)
+	upTo, events, unfinished := rule.cut(p, t, maxTrimEvents-plan.events)
 	expired := p.hasExpiredAfter(t, 0, rule.limits.Age)
 	if p.needsWatching(t, &rule.limits) {
 		p.watched.noteCrowding(name, rule.crowding(p, t, disk.Level), expired)
 	} else {
 		p.watched.unwatch(name)
 	}
-	if rule.unfinished < rule.protected && (expired || exceedsHold(t, &rule.limits.Hold, 0, 0)) || t.Bytes > rule.maxBytes && events > 0 {
-		p.droppableAt.Store(new(time.Now()))
-	}
 	if events == 0 {
 		return
 	}
 	plan.trim.Topics, plan.included[name] = append(plan.trim.Topics, command.TrimmedTopic{Name: name, UpTo: upTo}), true
+	plan.cut.add(Cut{unfinished, name})
 	plan.turns += 2 * plan.logged.holders.weightOf(name) // its holders are catching up, so the round goes on
 	if plan.events += events; plan.events == maxTrimEvents {
 		plan.queue = append(plan.queue, name)
 	}
-}
-
-// HasDroppableBacklog reports whether the leader has recently seen unfinished events that a short disk would remove.
-func (p *Replica) HasDroppableBacklog() bool {
-	const recently = 5 * time.Second // covers the removal of their segments
-	at := p.droppableAt.Load()
-	return at != nil && time.Since(*at) < recently
 }

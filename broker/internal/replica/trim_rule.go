@@ -53,8 +53,9 @@ func droppingBound(h catalog.Hold, level space.Level) size {
 	return size{retention.UnlimitedCount, h.FullBytes}
 }
 
-// cut returns how many of a topic's oldest events are due, up to most, and the position of the last. It is a step.
-func (r *trimRule) cut(p *Replica, t *topics.Topic, most int) (upTo uint64, events int) {
+// cut returns how many of a topic's oldest events are due, up to most, the position of the last, and how many of them some
+// holder still needs. It is a step.
+func (r *trimRule) cut(p *Replica, t *topics.Topic, most int) (upTo uint64, events, unfinished int) {
 	var bytes uint64
 	bound := &catalog.Limits{Events: retention.UnlimitedCount, Bytes: r.maxBytes}
 	p.walkRetained(t, 0, t.LastPosition, func(s *segment.Segment, i int, t *topics.Topic) bool {
@@ -65,10 +66,13 @@ func (r *trimRule) cut(p *Replica, t *topics.Topic, most int) (upTo uint64, even
 			r.expires && old
 		if due {
 			upTo, events, bytes = w.Position, events+1, bytes+uint64(w.Size())
+			if w.Position >= r.unfinished {
+				unfinished++
+			}
 		}
 		return due && events < most
 	})
-	return upTo, events
+	return upTo, events, unfinished
 }
 
 // crowding is a step that compares a topic's backlogs with their bounds.

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -26,6 +28,17 @@ func (c *finiteCluster) wantOffer(prefix string, want protocol.Code) {
 	}
 }
 
+func (c *finiteCluster) logOf(i int) string {
+	c.Helper()
+	dial := c.witnessOptions(0, nil).Dial
+	response, err := (&http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}).Get(c.node(i).ClientURL() + "/debug/log")
+	c.must(err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	c.must(err)
+	return string(text)
+}
+
 func TestOnlyAMajorityOfShortDisksCutsABacklog(t *testing.T) {
 	onSmallVolumes(t, 1, func(c *finiteCluster) {
 		r := c.addReader(pausedWebhook, "a")
@@ -47,6 +60,7 @@ func TestOnlyAMajorityOfShortDisksCutsABacklog(t *testing.T) {
 		c.volumes[(leader+1)%simFounders].leave(1.7)
 		c.volumes[(leader+2)%simFounders].leave(1.7)
 		wantEvents(10, "both followers' disks are short")
+		wantText(t, "the leader's log", c.logOf(c.leader()), "had not finished", "events=40", "app.a.0")
 	})
 }
 
