@@ -140,6 +140,14 @@ func (b *Broker) submit(ctx context.Context, list []protocol.Publish, r *request
 	if endsTopic {
 		b.hurryLive()
 	}
+	r.expireAt(deadline, byPartition)
+	if refused = b.enqueue(r, byPartition, refused); len(refused) > 0 {
+		r.answer(refused)
+	}
+}
+
+// enqueue queues the publishes of a request, and appends the results of those that their queue refuses.
+func (b *Broker) enqueue(r *request, byPartition [][]*pending, refused []Result) []Result {
 	for partition, ofPartition := range byPartition {
 		if len(ofPartition) == 0 {
 			continue
@@ -147,12 +155,12 @@ func (b *Broker) submit(ctx context.Context, list []protocol.Publish, r *request
 		n, err := b.queueOf(uint16(partition)).add(ofPartition)
 		for _, p := range ofPartition[n:] {
 			r.noteFailure(p.Event.Topic, err)
-			refused = append(refused, Result{Index: p.index, Err: err})
+			if p.claimAnswer() {
+				refused = append(refused, Result{Index: p.index, Err: err})
+			}
 		}
 	}
-	if len(refused) > 0 {
-		r.answer(refused)
-	}
+	return refused
 }
 
 // prepare makes one publish ready for the queue. answered is true if it already has its result: it is

@@ -44,6 +44,7 @@ type pending struct {
 	request   *request
 	index     int  // in the request
 	noHistory bool // see [protocol.Publish]
+	standing  atomic.Pointer[standing]
 }
 
 // request is the list of events that one caller published together. After an event that failed, later ones of its topic
@@ -57,6 +58,9 @@ type request struct {
 
 	steps  []scheduled.Step // of a cancel or restore, one for each event; nil for publishes
 	number uint64           // identifies its proposals, see [command.Proposal]; 0: each gets a random one
+
+	unanswered atomic.Int32 // of its queued publishes
+	expiry     *time.Timer  // see [request.expireAt]
 
 	hasFailed atomic.Bool // failed is not empty
 	mu        sync.Mutex  // guards failed
@@ -210,8 +214,8 @@ func (q *queue) nextBatch(sent []*pending) (batch, refused []*pending, why []com
 	return batch, refused, why
 }
 
-// send sends a batch to the leader of the partition and answers each event. It retries until their deadline. Beside
-// nodes that cannot number batches, events that may have been stored are retried only if replicas recognise duplicates of them.
+// send sends a batch to the leader of the partition and answers each event. It retries until the latest deadline.
+// Beside nodes that cannot number batches, events that may have been stored are retried only if replicas recognise duplicates of them.
 func (q *queue) send(batch []*pending) {
 	latest := batch[0].deadline
 	for _, p := range batch {
@@ -230,11 +234,19 @@ func (q *queue) send(batch []*pending) {
 
 // deliver is the retry loop of send. unknown is the error of an attempt that may have stored the batch, or nil.
 func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
-	if lane := q.number(ctx, batch); lane != nil {
+	lane := q.number(ctx, batch)
+	if lane != nil {
 		defer q.freeLane(lane)
 	}
+	var encoded encodedBatch
 	for {
-		results, err := q.broker.propose(ctx, q.partition, batch)
+		if encoded.events == 0 || unknown == nil || lane == nil { // a numbered batch that may be stored cannot change
+			if batch = beginAttempt(batch, lane); len(batch) == 0 {
+				return
+			}
+			encoded = encodeBatch(q.partition, batch)
+		}
+		results, err := q.broker.propose(ctx, q.partition, &encoded)
 		if err == nil {
 			q.finish(ctx, batch, results, unknown)
 			return
@@ -252,6 +264,9 @@ func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
 		}
 		if len(batch) == 0 {
 			return
+		}
+		if unknown == nil {
+			noteRefusal(batch, q.refusal(err, nil))
 		}
 		Pause(ctx, retryPause)
 	}
@@ -276,26 +291,39 @@ func (q *queue) finish(ctx context.Context, batch []*pending, results []command.
 	q.reroute(ctx, moved, unknown)
 }
 
-// propose stores a batch: on this node if it leads the partition, else at the leader.
-func (b *Broker) propose(ctx context.Context, partition uint16, batch []*pending) ([]command.Result, error) {
-	size, haveIDs := 32, true
+// encodedBatch is a batch as the request of [MethodPublish]. It refers to no publisher's memory, which may be reused once its
+// publish is answered.
+type encodedBatch struct {
+	request, proposals  []byte // the second is the end of the first
+	events              int
+	haveIDs, repeatable bool
+}
+
+func encodeBatch(partition uint16, batch []*pending) encodedBatch {
+	e, size := encodedBatch{events: len(batch), haveIDs: true, repeatable: isRepeatable(batch)}, 32
 	for _, p := range batch {
 		size += p.Size()
-		haveIDs = haveIDs && p.Event.ID != ""
+		e.haveIDs = e.haveIDs && p.Event.ID != ""
 	}
-	req := wire.AppendUvarints(make([]byte, 0, size), uint64(partition), uint64(len(batch)))
-	head := len(req)
+	e.request = wire.AppendUvarints(make([]byte, 0, size), uint64(partition), uint64(len(batch)))
+	head := len(e.request)
 	for _, p := range batch {
-		req = command.AppendProposal(req, &p.Proposal)
+		e.request = command.AppendProposal(e.request, &p.Proposal)
 	}
+	e.proposals = e.request[head:]
+	return e
+}
+
+// propose stores a batch: on this node if it leads the partition, else at the leader.
+func (b *Broker) propose(ctx context.Context, partition uint16, batch *encodedBatch) ([]command.Result, error) {
 	if here := b.batcherOf(partition); here != nil {
-		return here.submit(ctx, &submission{events: len(batch), proposals: req[head:], haveIDs: haveIDs, local: true})
+		return here.submit(ctx, &submission{events: batch.events, proposals: batch.proposals, haveIDs: batch.haveIDs, local: true})
 	}
-	answer, err := b.callLeader(ctx, partition, MethodPublish, req, !isRepeatable(batch))
+	answer, err := b.callLeader(ctx, partition, MethodPublish, batch.request, !batch.repeatable)
 	if err != nil {
 		return nil, err
 	}
-	return command.DecodeResults(answer, len(batch))
+	return command.DecodeResults(answer, batch.events)
 }
 
 // keepRepeatable returns the events of which replicas recognise duplicates. It refuses the others, since they may be
@@ -358,8 +386,10 @@ func (q *queue) answer(batch []*pending, results []command.Result) {
 	cursors.partition[0].Partition = q.partition
 	answers := make([]Result, 0, len(batch))
 	for i, p := range batch {
-		answers = append(answers, p.result(&results[i], &cursors))
-		if i+1 == len(batch) || batch[i+1].request != p.request {
+		if p.claimAnswer() {
+			answers = append(answers, p.result(&results[i], &cursors))
+		}
+		if len(answers) > 0 && (i+1 == len(batch) || batch[i+1].request != p.request) {
 			p.request.answer(answers)
 			answers = answers[:0]
 		}
