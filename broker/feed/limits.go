@@ -19,6 +19,7 @@ const (
 	silence         = time.Second            // without a report, after which other replicas are asked for the leader
 	SilenceLimit    = 2 * time.Second        // without a report, after which the source is given up
 	LeaderBackoff   = 5 * time.Second        // for which a feed stays away from a leader that was silent
+	idleCheck       = 3 * time.Second        // without an event, after which another replica is asked whether the source still leads
 	maxFailedRounds = 3                      // rounds without any source, after which readers ask a replica themselves, if one serves reads
 	outagePause     = 10 * time.Second       // between requests for a stream while no replica serves reads
 	renewPeriod     = 5 * time.Second        // between streams that replace one that has skipped events, since each costs its source

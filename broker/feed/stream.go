@@ -179,13 +179,13 @@ func (st *stream) receive(frame []byte) error {
 }
 
 // watch returns when the stream should end. patience is for the first frame: to repeat a large request would only add
-// to the load of a busy source.
+// to the load of a busy source. A source without events may have been replaced without knowing it, as on a hung disk.
 func (st *stream) watch(ctx context.Context, patience time.Duration) {
 	check := time.NewTicker(Check)
 	defer check.Stop()
 	began, leaders, partition := time.Now(), st.feed.set.Leaders, st.feed.partition
 	before, _ := leaders.Leader(partition)
-	for asked := began; ; {
+	for asked, position := began, st.feed.Position(); ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -198,6 +198,13 @@ func (st *stream) watch(ctx context.Context, patience time.Duration) {
 			}
 		case st.isSilent(ctx):
 			return
+		case !st.anyNode && time.Since(asked) >= idleCheck:
+			asked = time.Now()
+			if at := st.feed.Position(); at != position {
+				position = at
+			} else if st.isReplaced(ctx) {
+				return
+			}
 		case st.anyNode && time.Since(asked) >= Tick:
 			asked = time.Now()
 			leader, _ := leaders.AskLeader(ctx, partition, before)
@@ -207,6 +214,13 @@ func (st *stream) watch(ctx context.Context, patience time.Duration) {
 			}
 		}
 	}
+}
+
+// isReplaced reports whether the other replicas name another leader, which responds.
+func (st *stream) isReplaced(ctx context.Context) bool {
+	leaders, partition := st.feed.set.Leaders, st.feed.partition
+	leader, known := leaders.AskLeader(ctx, partition, st.node)
+	return known && leader != st.node && leaders.Answers(ctx, partition, leader)
 }
 
 // isSuperseded reports whether a node other than the source has become the leader since the request.

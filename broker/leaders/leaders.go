@@ -129,6 +129,7 @@ func (s *Set) Replicas(id uint16) (nodes []string) {
 // leader gets a second more, as long as it answers other requests.
 func (s *Set) WhileLeads(ctx context.Context, partition uint16, node string, once bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
+	began := time.Now()
 	var replaced time.Time // when another leader was first seen
 	var look func()
 	look = func() {
@@ -136,7 +137,7 @@ func (s *Set) WhileLeads(ctx context.Context, partition uint16, node string, onc
 			return
 		}
 		leader, known := s.AskLeader(ctx, partition, node)
-		gone := known && leader != node
+		gone := known && leader != node && s.isNews(partition, began)
 		if gone && replaced.IsZero() {
 			replaced = time.Now()
 		}
@@ -153,6 +154,17 @@ func (s *Set) WhileLeads(ctx context.Context, partition uint16, node string, onc
 		first.Stop()
 		cancel()
 	}
+}
+
+// isNews reports whether this node's idea of a leader may be newer than a request. An older hint names a node that the request
+// has tried already, and would end every request that a slow leader needs more than a moment for.
+func (s *Set) isNews(partition uint16, since time.Time) bool {
+	if s.Log(partition) != nil {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.known[partition].at.After(since)
 }
 
 // NamedBy asks a replica for its leader, and returns "" if it knows none.
