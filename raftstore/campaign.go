@@ -43,7 +43,7 @@ func (g *Group) campaignOnce(wait time.Duration) bool {
 		return false
 	}
 	// In a new term, another replica is standing for election. On a busy machine that takes a while.
-	if term != before || g.store.wal.Healthy() != nil || !g.wouldWin(term+1) {
+	if term != before || g.mayLead() != nil || g.isStalled() || !g.wouldWin(term+1) {
 		return true
 	}
 	if now, state := g.leaderless(); now == term && state != raft.Shutdown {

@@ -19,7 +19,7 @@ func (g *Group) Confirm(ctx context.Context) error {
 	if err := g.refuse(ctx); err != nil {
 		return err
 	}
-	if err := g.store.wal.Healthy(); err != nil { // heartbeats would keep the followers from replacing this leader
+	if err := g.mayLead(); err != nil { // heartbeats would keep the followers from replacing this leader
 		return err
 	}
 	if !g.most(ctx, func(r Replica) bool { return g.transport.acceptsTerm(r.ID, term) }) || g.Term() != term {

@@ -33,9 +33,14 @@ type Group struct {
 	unled     chan struct{} // capacity 1: signals that no leader is known any more
 
 	established   atomic.Uint64 // term in which this replica has applied all that earlier leaders committed
+	firstBarrier  firstBarrier
 	wantsSnapshot atomic.Bool
 	quarantined   atomic.Pointer[error] // why the replica was quarantined
 	handovers     handovers
+
+	storesVote    atomic.Bool               // or a term: see [Group.isStalled]
+	keepsUntil    atomic.Pointer[time.Time] // see [Group.KeepLeading]
+	electionTimer electionTimer
 }
 
 func openGroup(s *Store, id uint16, sm StateMachine, bootstrap []string) (*Group, error) {
@@ -95,7 +100,8 @@ func (g *Group) newRaft() (r *raft.Raft, err error) {
 			err = g.log.Unreadable()
 		}
 	}()
-	return raft.NewRaft(g.config(), g.machine, g.log, &stableStore{raftLog: g.log, wal: g.store.wal}, g.snapshots, g.transport)
+	stable := &stableStore{raftLog: g.log, wal: g.store.wal, waiting: &g.storesVote}
+	return raft.NewRaft(g.config(), g.machine, g.log, stable, g.snapshots, g.transport)
 }
 
 // incarnate returns the incarnation of the replica. A replica without data gets a new one.
@@ -263,24 +269,6 @@ func (g *Group) Barrier(ctx context.Context) error {
 	return g.plain(g.await(ctx, g.raft.Barrier(timeout(ctx))))
 }
 
-// Established returns nil once this replica leads and has applied all entries that earlier leaders committed. A new
-// leader knows which ones these are only after it has committed an entry of its own. If ctx has ended, Established does
-// not wait.
-func (g *Group) Established(ctx context.Context) error {
-	term := g.Term()
-	switch {
-	case !g.IsLeader():
-		return ErrNotLeader
-	case g.established.Load() == term:
-		return nil
-	}
-	if err := g.Barrier(ctx); err != nil {
-		return err
-	}
-	g.established.Store(term)
-	return nil
-}
-
 // VerifyLeader returns nil if a quorum still accepts this replica as the leader.
 func (g *Group) VerifyLeader(ctx context.Context) error {
 	if err := g.refuse(ctx); err != nil {
@@ -339,29 +327,20 @@ func (g *Group) observe(o *raft.Observation) bool {
 	case raft.RaftState:
 		if data == raft.Leader {
 			g.store.leaderships.Add(1)
-			g.store.mux.spawn(g.begin)
+			g.establish(g.Term())
 		}
 		g.changed()
 	case raft.LeaderObservation:
 		if data.LeaderID == "" {
 			signal(g.unled)
+		} else {
+			g.endElection()
 		}
 		g.changed()
 	case raft.PeerObservation:
 		g.changed()
 	}
 	return false
-}
-
-// begin makes a new leader tell its followers what earlier leaders have committed. That is known when the first entry
-// of the leader is committed. No state machine applies that entry, so the followers would learn of it only with the
-// next entry, or after CommitTimeout.
-func (g *Group) begin() {
-	term := g.Term()
-	if g.await(g.transport.ctx, g.raft.Barrier(g.store.opts.HeartbeatTimeout)) == nil {
-		g.established.Store(term)
-		g.transport.announce(term)
-	}
 }
 
 // Snapshot takes a snapshot and trims the log.

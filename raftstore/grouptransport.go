@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -26,7 +26,6 @@ type groupTransport struct {
 	replica   *Group
 	lead      replication
 
-	installing atomic.Bool // a snapshot is being installed, so the main loop of hashicorp/raft is busy
 	challenges challengeBackoff
 }
 
@@ -130,7 +129,7 @@ func isHeartbeat(q *raft.AppendEntriesRequest) bool {
 
 // AppendEntries sends one append and waits for the answer. Heartbeats use the control connection.
 func (p *groupTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	if err := p.mux.wal.Healthy(); err != nil {
+	if err := p.replica.mayLead(); err != nil {
 		return err
 	}
 	if err := p.withholdRemoval(string(id), q); err != nil {
@@ -168,8 +167,10 @@ func (p *groupTransport) appendAppend(dst []byte, to route, request uint64, id s
 	return appendAppend(dst, to, request, &capped)
 }
 
+// RequestVote waits for a voter to store its vote.
 func (p *groupTransport) RequestVote(id raft.ServerID, _ raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	return p.small(id, a, func(dst []byte, to route, request uint64) []byte {
+	defer time.AfterFunc(promptVote, p.replica.extendElection).Stop()
+	return p.ask(id, slowVote, a, func(dst []byte, to route, request uint64) []byte {
 		return appendNumbers(dst, frameVote, to, request, flag(q.LeadershipTransfer, flagLeadershipTransfer), q.Term, q.LastLogIndex, q.LastLogTerm)
 	})
 }
@@ -187,8 +188,13 @@ func (p *groupTransport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *r
 }
 
 func (p *groupTransport) small(id raft.ServerID, response any, build func([]byte, route, uint64) []byte) error {
+	return p.ask(id, p.mux.silence, response, build)
+}
+
+// ask sends a request over the control connection.
+func (p *groupTransport) ask(id raft.ServerID, timeout time.Duration, response any, build func([]byte, route, uint64) []byte) error {
 	node, to := p.to(string(id))
-	f, err := p.mux.link(node, purposeControl).roundTrip(p.ctx, p.mux.silence, func(dst []byte, request uint64) []byte {
+	f, err := p.mux.link(node, purposeControl).roundTrip(p.ctx, timeout, func(dst []byte, request uint64) []byte {
 		return build(dst, to, request)
 	})
 	if err != nil {
@@ -226,9 +232,6 @@ func parseRequest(f peerFrame, h raft.RPCHeader) (any, error) {
 // take queues a request. It never blocks, since it runs on the reader of a connection, which all groups share.
 func (p *groupTransport) take(in inbound, b *burst) error {
 	q, isAppend := in.command.(*raft.AppendEntriesRequest)
-	if isAppend && p.answerWhileInstalling(in, q) {
-		return nil
-	}
 	if isAppend && len(q.Entries) > 0 && p.mux.disk.Refusal(disk.Full) != nil {
 		if err := admitAll(p.replica, q.Entries); err != nil {
 			return err
@@ -236,8 +239,11 @@ func (p *groupTransport) take(in inbound, b *burst) error {
 	}
 	in.frame.body = nil
 	in.answer = make(chan raft.RPCResponse, 1)
-	if isAppend && isHeartbeat(q) && b.take(p, in) {
+	if isAppend && isHeartbeat(q) && (b.take(p, in) || p.answerWhileBusy(in, q)) {
 		return nil
+	}
+	if _, isPreVote := in.command.(*raft.RequestPreVoteRequest); (isPreVote || isAppend && isHeartbeat(q)) && p.replica.isStalled() {
+		return errWaitsForDisk
 	}
 	switch q := in.command.(type) {
 	case *raft.TimeoutNowRequest:
@@ -299,19 +305,19 @@ func matchSnapshot(g *Group, command any) {
 	}
 }
 
-// answerWhileInstalling answers the leader's heartbeats while the main loop is busy with a snapshot from that leader.
-// Otherwise the leader could lose its lease if one more voter is down. The term of the main loop can not change
-// meanwhile.
-func (p *groupTransport) answerWhileInstalling(in inbound, q *raft.AppendEntriesRequest) bool {
-	if !isHeartbeat(q) || !p.installing.Load() {
-		return false
-	}
+// answerWhileBusy answers the leader's heartbeat in place of the main loop, which may be installing a snapshot or waiting for
+// the disk. Otherwise the leader could lose its lease. The main loop grants no vote in a later term before that term is
+// visible here.
+func (p *groupTransport) answerWhileBusy(in inbound, q *raft.AppendEntriesRequest) bool {
 	leader, term, ok := p.replica.following()
 	if !ok || term != q.Term || leader != string(q.ID) {
 		return false
 	}
 	a := &raft.AppendEntriesResponse{Term: term, Success: true}
 	_ = in.from.add(func(dst []byte) []byte { return appendAnswer(dst, p.back(in.frame), in.frame.request, a, nil) })
+	if in.frame.request = 0; len(p.inbox) == 0 { // the main loop has to hear from the leader too, but once is enough
+		_ = p.queue(in)
+	}
 	return true
 }
 

@@ -205,8 +205,6 @@ func (m *mux) install(p *groupTransport, in io.Reader, node string, f peerFrame,
 	if x != nil {
 		x.snapshots.expect(x.arrived)
 	}
-	p.installing.Store(true)
-	defer p.installing.Store(false)
 	done := make(chan raft.RPCResponse, 1)
 	if !p.deliver(raft.RPC{Command: q, Reader: io.LimitReader(in, q.Size), RespChan: done}) {
 		return nil, ErrClosed

@@ -65,7 +65,10 @@ const (
 	holdFor       = time.Minute            // for which an append waits for a node that can not be reached
 	resumePause   = 20 * time.Millisecond  // between those barriers
 	resumeWait    = 100 * time.Millisecond // for the commit of each of them
-	maxSilence    = time.Second            // after which a heartbeat or a vote without an answer has failed
+	maxSilence    = time.Second            // after which a heartbeat or a pre-vote without an answer has failed
+	promptSync    = 25 * time.Millisecond  // of a disk that cannot hold up an election
+	promptVote    = 500 * time.Millisecond // after which a candidate takes a voter's disk for slow,
+	slowVote      = 30 * time.Second       // and waits so long for its vote
 	redialAfter   = 50 * time.Millisecond
 	helloTimeout  = 5 * time.Second
 	writeTimeout  = 10 * time.Second

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"runtime"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -76,6 +77,7 @@ type stableStore struct {
 	raftLog
 	wal      *wal.Log
 	voteTerm []wal.KeyValue // the term of a vote whose candidate has not been set yet
+	waiting  *atomic.Bool   // true while it waits for the disk
 }
 
 // Set stores a value and waits for the disk.
@@ -93,6 +95,8 @@ func (s *stableStore) Set(key, val []byte) error {
 	case keyLastVoteCand:
 		pairs, s.voteTerm = append(s.voteTerm, pairs...), nil
 	}
+	s.waiting.Store(true)
+	defer s.waiting.Store(false)
 	_ = s.Wait(s.wal.PutAll(s.GroupLog, pairs...))
 	return nil
 }

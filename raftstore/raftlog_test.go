@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/pushd/pushd/raftstore/wal"
@@ -10,7 +11,7 @@ func TestAVoteIsStoredWholeOrNotAtAll(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		w := c.nodes["node-1"].store.wal
-		s := &stableStore{raftLog: raftLog{wal.NewGroupLog(1, w)}, wal: w}
+		s := &stableStore{raftLog: raftLog{wal.NewGroupLog(1, w)}, wal: w, waiting: new(atomic.Bool)}
 		w.Join(s.GroupLog)
 		_ = s.SetUint64([]byte(keyLastVoteTerm), 5)
 		_ = s.Set([]byte(keyLastVoteCand), []byte("a"))

@@ -12,7 +12,8 @@ import (
 // Progress is how far a follower has come, as far as its leader knows.
 type Progress struct {
 	Acked uint64    // the follower has synced all entries up to this index
-	At    time.Time // time of its last answer
+	At    time.Time // time of its last answer; zero if it has not answered in this term
+	Since time.Time // when this leader began to send to it
 }
 
 // replication holds what a leader knows of its followers from the appends and answers of its group: their progress, and
@@ -42,7 +43,7 @@ func (l *replication) followerIn(term uint64, id string) *follower {
 	}
 	f := l.followers[id]
 	if f == nil {
-		f = &follower{}
+		f = &follower{Progress: Progress{Since: time.Now()}}
 		l.followers[id] = f
 	}
 	return f

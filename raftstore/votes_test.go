@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // TestAnyMajorityElectsALeaderAfterChangesOfMembership changes a group's replicas while nodes are down, and interrupts some
@@ -188,5 +190,25 @@ func TestAnInterruptedRemovalLeavesAMajorityThatCanElect(t *testing.T) {
 		c.revive(others[0])
 		c.revive(others[1])
 		c.propose(1, "after")
+	})
+}
+
+// The replica takes both candidates for the same known voter, so only their addresses tell them apart.
+func TestAReplicaGrantsOneVotePerTermToCandidatesThatItDoesNotKnow(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 5, nil)
+		voter := c.open("node-1", 1, c.ids()[:3]) // whose peers never open the group, so it has no leader
+		time.Sleep(time.Second)
+		q := raft.RequestVoteRequest{Term: voter.Term() + 1, LastLogIndex: voter.LastIndex() + 1, LastLogTerm: voter.Term()}
+		for _, ask := range []struct {
+			candidate string
+			granted   bool
+		}{{"node-4", true}, {"node-5", false}} {
+			var a raft.RequestVoteResponse
+			err := c.open(ask.candidate, 1, nil).transport.RequestVote(raft.ServerID(voter.transport.id()), "", &q, &a)
+			if err != nil || a.Granted != ask.granted || a.Term != q.Term {
+				t.Errorf("%s: got %v and granted=%t in term %d, want %t in term %d", ask.candidate, err, a.Granted, a.Term, ask.granted, q.Term)
+			}
+		}
 	})
 }

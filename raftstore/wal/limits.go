@@ -17,4 +17,7 @@ const (
 	fillSyncBytes    = 512 << 10       // zeros of a new segment per sync; the sync of a frame queues behind them
 	markerIdle       = time.Second     // after this idle time, an empty frame proves that the last one was synced
 	stallAfter       = 2 * time.Second // a sync that takes longer counts as a hung disk
+
+	slowSync = 500 * time.Millisecond // a frame that takes longer counts toward [Stall.For],
+	maxStall = 12 * time.Second       // which grows no further, so that a disk is trusted soon after it recovers
 )

@@ -32,6 +32,7 @@ type Log struct {
 	poisoned  atomic.Bool               // a write or sync has failed
 	dropped   atomic.Bool               // see HoldsDropped
 	syncStart atomic.Pointer[time.Time] // when the sync under way began; nil between syncs
+	stall     stallClock
 
 	mu       sync.Mutex // guards what follows
 	moved    *sync.Cond // signals changes of synced, err and leaving
@@ -229,7 +230,7 @@ func (w *Log) take(marker *time.Timer) *frame {
 		case <-w.wake:
 			runtime.Gosched() // let other goroutines add to this frame
 		case <-marker.C:
-			if !w.idle {
+			if !w.idle || w.Stall().Slow() { // further markers show when a slow disk has recovered
 				w.idle = true
 				return w.pop(true)
 			}
@@ -264,6 +265,8 @@ func (w *Log) pop(marker bool) *frame {
 
 // write writes and syncs a frame, in a new segment if it does not fit into the current one.
 func (w *Log) write(f *frame) error {
+	w.stall.begin(time.Now())
+	defer func() { w.stall.end(time.Now()) }()
 	s := w.current()
 	if w.offset+frameSize(len(f.buf)-frameHeaderSize+recordHeaderSize+2*len(w.before)) > s.size || f.rotate && w.pool.hasReady(s.number+1) {
 		var err error
