@@ -19,7 +19,7 @@ var healthy = map[string]string{
 	"up": "1x60", "pushd_ready": "1x60", "pushd_partitions": "3x60", "pushd_partition_leaderless": "0x60", "pushd_partition_under_replicated": "0x60",
 	"pushd_replica_lag_seconds": "0x60", "pushd_replica_missing_events": "0x60", "pushd_leader_changes_total": "8x60", "pushd_certificate_remaining_seconds": "8e6x60",
 	"pushd_catalog_leaderless": "0x59 1", "pushd_webhook_oldest_age_seconds": "60x60",
-	"pushd_disk_free_bytes": "9e10x60", "pushd_disk_min_free_bytes": "2e9x60", "process_open_fds": "100x60", "process_max_fds": "1e6x60",
+	"pushd_disk_stalled": "0x59 1", "pushd_disk_free_bytes": "9e10x60", "pushd_disk_min_free_bytes": "2e9x60", "process_open_fds": "100x60", "process_max_fds": "1e6x60",
 	`pushd_damage_found_total{kind="record"}`: "0x60", `pushd_damage_repaired_total{kind="record"}`: "0x60",
 	`pushd_limit_reached_total{limit="readers"}`: "0x60", "pushd_webhook_dead_letters_total": "0x60",
 	`pushd_admission_refused_total{reason="timeout"}`: "0x54 9000 20000x5", // a reconnect storm that ends
@@ -39,6 +39,7 @@ var faults = map[string]struct {
 	"PushdMostNodesDown":          {map[string]string{"up": "1 0x60", "pushd_ready": "1 stale"}, []string{"PushdNodeDown"}},
 	"PushdPartitionWithoutLeader": {map[string]string{"pushd_partition_leaderless": "3x60"}, nil},
 	"PushdDiskFull":               {map[string]string{"pushd_disk_free_bytes": "1e9x60"}, []string{"PushdDiskNearlyFull"}},
+	"PushdDiskStalled":            {map[string]string{"pushd_disk_stalled": "1x60"}, nil},
 	"PushdDamageNotRepaired":      {map[string]string{`pushd_damage_found_total{kind="record"}`: "1x60"}, nil},
 	"PushdNodeDown":               {map[string]string{"up": "0x60"}, nil},
 	"PushdNodeNotReady":           {map[string]string{"pushd_ready": "0x60"}, []string{"PushdMostNodesDown"}},

@@ -95,6 +95,7 @@ var instruments = []instrument{
 
 	gauge("pushd.disk.free", "By", "Free space on the data directory's disk.", func(r *Reading) int64 { return r.Store.Free }),
 	gauge("pushd.disk.min_free", "By", "Free space below which this node rejects new events.", func(r *Reading) int64 { return r.Store.MinFree }),
+	gauge("pushd.disk.stalled", "", "1 if the syncs of this node's disk have hung or been slow for several seconds, otherwise 0.", func(r *Reading) int { return r.Cluster.DiskStalled }),
 	gauge("pushd.log.queue", "By", "Bytes queued for the write-ahead log.", func(r *Reading) int64 { return r.Store.Queued }),
 	gauge("pushd.log.segments", "{file}", "Segment files of the write-ahead log.", func(r *Reading) int { return r.Store.Segments }),
 	counters("pushd.damage.found", "{damage}", "Checksum failures in stored data, by kind.", "kind", func(r *Reading) map[string]uint64 {

@@ -119,6 +119,7 @@ type Cluster struct {
 
 	CatalogLeaderless int               // 1 if this node knows no leader of the catalog that it can call, else 0
 	Unreachable       map[string]uint64 // 1 for the name of each live node that this one cannot call
+	DiskStalled       int               // 1 if this node's syncs have hung or been slow for several seconds, else 0
 }
 
 // Observe has each collection read the node's parts.

@@ -52,6 +52,13 @@ groups:
         annotations:
           summary: "{{label "instance"}} rejects new events: its disk is full"
           description: "Add disk space, let workers finish their backlog, or delete unneeded events with 'pushctl topics rm' or 'pushctl policies set'. The node resumes automatically."
+      - alert: PushdDiskStalled
+        expr: pushd_disk_stalled > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{label "instance"}} hangs or is very slow"
+          description: "Check the volume's limits on IOPS and throughput, and the kernel log. Other nodes take over if their disks are faster. 'pushctl cluster status' names every stalled disk."
       - alert: PushdDamageNotRepaired
         expr: sum by (instance, job) (pushd_damage_found_total - pushd_damage_repaired_total) > 0
         for: 15m

@@ -73,6 +73,7 @@ type Controller struct {
 	repairer      repairer
 	groups        groups
 	disks         *peerDisks
+	stalls        *stallWatch
 	reach         *reach
 
 	transferred  pacer                // hand-overs to preferred leaders
@@ -95,6 +96,7 @@ func New(o Options) *Controller {
 	}
 	n.time = &timekeeper{n: n, usable: make(chan struct{})}
 	n.disks, n.reach = newPeerDisks(n), &reach{n: n, complaints: make(chan struct{}, 1)}
+	n.stalls = &stallWatch{n: n}
 	n.catalog = catalog.NewView(n.catalogState, catalogLog{n})
 	return n
 }
@@ -129,6 +131,7 @@ func (n *Controller) Run(ctx context.Context) {
 	n.wg.Go(func() { n.time.run(ctx) })
 	n.wg.Go(func() { n.watchSilence(ctx) })
 	n.wg.Go(func() { n.reach.run(ctx) })
+	n.wg.Go(func() { n.stalls.run(ctx) })
 	n.wg.Go(func() { n.watchElections(ctx) })
 	n.wg.Go(func() { catalogLog{n}.keepPlacement(ctx) })
 	select {

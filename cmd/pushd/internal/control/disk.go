@@ -87,20 +87,19 @@ func (n *Controller) leaveFullDisk(ctx context.Context, g *raftstore.Group, succ
 	return id != ""
 }
 
-// hasRoom asks another node whether its disk has room for new events.
-func (n *Controller) hasRoom(ctx context.Context, id string) bool {
+// canStore asks another node whether its disk has room for new events, and keeps up with them. A slow disk is still better
+// than a full one.
+func (n *Controller) canStore(ctx context.Context, id string) bool {
 	theirs, ok := n.reportOf(ctx, id)
-	return ok && !theirs.NoRoom
+	return ok && !theirs.NoRoom && (theirs.StalledFor == 0 || n.store.Writable() != nil)
 }
 
-// doubtReplicas has catchUp compare the replicas here with their leaders again
-// while the disk is full: they take nothing new, and readers would wait for ever.
+// doubtReplicas has catchUp compare the replicas here with their leaders again while the disk is full or stalled: they
+// take nothing new, or take it late, and readers would wait for them.
 func (n *Controller) doubtReplicas() {
-	if !n.store.Full() {
-		return
-	}
+	full := n.store.Full()
 	for _, r := range n.groups.all() {
-		if r.current.Load() && !r.IsLeader() {
+		if full && r.current.Load() && !r.IsLeader() || n.stalls.lagsBehind(r.Group) {
 			r.doubted = time.Now()
 			r.current.Store(false)
 		}

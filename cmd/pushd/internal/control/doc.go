@@ -22,6 +22,7 @@
 //	release                replicas that are others' now
 //	split spread layout    more partitions, and the moves that follow
 //	drain silence          leadership transfers; leaders that hang
+//	disk stall             full disks; hung and slow ones
 //	time                   the cluster's time
 //	verdict                the cluster's health
 //	status ready metrics   what the node reports

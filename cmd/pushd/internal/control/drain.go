@@ -12,6 +12,7 @@ import (
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/raftstore"
+	"github.com/pushd/pushd/raftstore/wal"
 )
 
 // pacer allows something once in transferPeriod.
@@ -75,22 +76,25 @@ func (n *Controller) Draining(peer cluster.Node) bool {
 }
 
 // HandAllOver hands over all partitions that this node leads, so that
-// publishing continues without an election.
+// publishing continues without an election. The voter with the most entries takes over, unless some voter's disk is stalled.
 func (n *Controller) HandAllOver(ctx context.Context) {
+	stalls := sync.OnceValue(func() map[string]wal.Stall { return n.stalls.askPeers(ctx) })
 	var wg sync.WaitGroup
 	for _, g := range n.led() {
-		wg.Go(func() { n.change(ctx, g, "hand over", "", n.transfer(g)) })
+		wg.Go(func() {
+			if slices.ContainsFunc(votersOf(g), func(id string) bool { return stalls()[id].For > 0 }) {
+				n.resign(ctx, wantedReplicas{group: g, fit: n.fitToLead(ctx, g), transfer: n.transfer(g)}, votersOf(g))
+			} else {
+				n.change(ctx, g, "hand over", "", n.transfer(g))
+			}
+		})
 	}
 	wg.Wait()
 }
 
 // led returns the groups that this node leads and another node could lead.
 func (n *Controller) led() (list []*raftstore.Group) {
-	groups := []*raftstore.Group{n.catalogGroup}
-	for _, r := range n.groups.all() {
-		groups = append(groups, r.Group)
-	}
-	for _, g := range groups {
+	for _, g := range n.allGroups() {
 		others := slices.ContainsFunc(g.Replicas(), func(r raftstore.Replica) bool { return r.Voter && r.NodeID != n.dir.NodeID })
 		if others && g.IsLeader() {
 			list = append(list, g)

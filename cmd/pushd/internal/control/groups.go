@@ -90,6 +90,15 @@ func (g *groups) stale() (list []uint16) {
 	return list
 }
 
+// allGroups returns the catalog's group and those of the open partitions.
+func (n *Controller) allGroups() []*raftstore.Group {
+	groups := []*raftstore.Group{n.catalogGroup}
+	for _, r := range n.groups.all() {
+		groups = append(groups, r.Group)
+	}
+	return groups
+}
+
 // Leading returns the partitions that this node leads, with their terms. A split counts as a new term, so that
 // webhooks and presence records reload their state.
 func (n *Controller) Leading() map[uint16]uint64 {
@@ -130,6 +139,14 @@ func propose(ctx context.Context, g *raftstore.Group, entry []byte) (any, error)
 		return nil, fmt.Errorf("%w: %v", broker.ErrOutcomeUnknown, err)
 	}
 	return result, err
+}
+
+// Leader does not name this node while its disk hangs, or other nodes would keep returning to it.
+func (r *replica) Leader() (node string, known bool) {
+	if node, known = r.Group.Leader(); node == r.self && r.LooksDead() {
+		return "", false
+	}
+	return node, known
 }
 
 // Current reports whether this node may serve readers of the partition: the

@@ -34,8 +34,12 @@ func layoutOf(leader *catalogLeader, current *catalog.Catalog, reports []report)
 // gatherLayout asks the storage nodes. Edge nodes can be many, and an unresponsive one must not delay a split.
 func gatherLayout(ctx context.Context, n *Controller) layout {
 	current := n.catalog.Current()
-	storage := slices.DeleteFunc(peercall.Living(n.gossip.Nodes()), func(peer cluster.Node) bool { return peer.Role == placement.RoleEdge })
-	return layoutOf(n.catalogLeader, current, decodeReports(n.report(), n.peers.Ask(ctx, statusTimeout, storage, methodReport, nil)))
+	return layoutOf(n.catalogLeader, current, decodeReports(n.report(), n.peers.Ask(ctx, statusTimeout, n.livingStorage(), methodReport, nil)))
+}
+
+// livingStorage returns the storage nodes that gossip takes for alive.
+func (m *membership) livingStorage() []cluster.Node {
+	return slices.DeleteFunc(peercall.Living(m.gossip.Nodes()), func(peer cluster.Node) bool { return peer.Role == placement.RoleEdge })
 }
 
 func decodeReports(own report, responses [][]byte) []report {

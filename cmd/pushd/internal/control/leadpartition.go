@@ -44,7 +44,7 @@ func (n *Controller) leadPartition(ctx context.Context, p uint16, r *replica) {
 
 // yield hands a group that this node leads but cannot serve to one of the successors, and reports whether it did.
 func (n *Controller) yield(ctx context.Context, g *raftstore.Group, successors []string) bool {
-	return n.leaveClosedPort(ctx, g, successors) || n.leaveFullDisk(ctx, g, successors)
+	return n.leaveClosedPort(ctx, g, successors) || n.leaveFullDisk(ctx, g, successors) || n.leaveStalledDisk(ctx, g, successors)
 }
 
 // stayingVoters returns the voters that would not resign as leaders. Once all wanted replicas vote, any other would.
@@ -58,14 +58,14 @@ func stayingVoters(g *raftstore.Group, want []string) []string {
 
 // fitToLead returns a test of whether another node could take over a group, serve the callers and store their events.
 func (n *Controller) fitToLead(ctx context.Context, g *raftstore.Group, callers ...string) func(id string) bool {
-	return func(id string) bool { return n.maySucceed(g, id, callers) && n.hasRoom(ctx, id) }
+	return func(id string) bool { return n.maySucceed(g, id, callers) && n.canStore(ctx, id) }
 }
 
 // preferLeader hands the group to the first replica in the catalog, so that
 // leaders stay spread.
 func (n *Controller) preferLeader(ctx context.Context, p uint16, g *raftstore.Group, want []string) {
 	first := want[0]
-	if !n.maySucceed(g, first, votersOf(g)) || !n.transferred.due(time.Now()) || !n.hasRoom(ctx, first) {
+	if !n.maySucceed(g, first, votersOf(g)) || !n.transferred.due(time.Now()) || !n.canStore(ctx, first) {
 		return
 	}
 	if n.change(ctx, g, "hand over", first, n.transfer(g)) {

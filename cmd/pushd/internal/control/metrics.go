@@ -25,6 +25,7 @@ type Stats struct {
 
 	CatalogLeaderless int               // 1 if this node knows no leader of the catalog that it can call, else 0
 	Unreachable       map[string]uint64 // 1 for the name of each live node that this one cannot call
+	DiskStalled       int               // 1 if this node's syncs have hung or been slow for several seconds, else 0
 }
 
 // StoreStats returns the metrics of the Raft store.
@@ -41,6 +42,9 @@ func (n *Controller) Stats() Stats {
 		}
 	}
 	s.MissingEvents = int64(n.groups.missingEvents())
+	if isReported(n.store.Stall()) {
+		s.DiskStalled = 1
+	}
 	noteCapacity(&s, n)
 	noteAvailability(&s, n)
 	for _, r := range n.groups.all() {

@@ -23,10 +23,14 @@ type readiness struct {
 	leaderless atomic.Pointer[time.Time] // since when none of its replicas has known a leader
 }
 
-// Serving is [Controller.Ready] for a node that starts. After that it returns an error only if the node is cut off. A replica
-// that catches up or a partition without a leader is no reason, since no other node would serve those clients better.
+// Serving is [Controller.Ready] for a node that starts. After that it returns an error only if the node is cut off, or its
+// disk alone is stalled. A replica that catches up or a partition without a leader is no reason, since no other node would
+// serve those clients better.
 func (n *Controller) Serving() error {
 	if n.readiness.started.Load() {
+		if n.stalls.fails.Load() {
+			return errStalledDisk
+		}
 		return n.cutOff()
 	}
 	complete := !n.awaitsReplicas() // first, so that Ready sees those replicas
@@ -70,7 +74,7 @@ func (n *Controller) cutOff() error {
 		return nil
 	}
 	n.readiness.leaderless.CompareAndSwap(nil, new(time.Now()))
-	if since := n.readiness.leaderless.Load(); (electing || led) && (since == nil || time.Since(*since) < health.ElectionWait) {
+	if since := n.readiness.leaderless.Load(); (electing || led) && (since == nil || time.Since(*since) < health.ElectionWait || n.stalls.blocksElections()) {
 		return nil
 	}
 	return cmp.Or(errors.Join(n.missing()...), errCutOff)

@@ -83,7 +83,7 @@ func (n *Controller) noteFounded(partitions int) {
 func (n *Controller) catchUp(ctx context.Context) (lacking bool) {
 	since := map[uint16]time.Time{}
 	for p, r := range n.groups.all() {
-		if !r.current.Load() {
+		if !r.current.Load() && !n.stalls.lagsBehind(r.Group) {
 			since[p] = r.doubted
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -18,6 +17,7 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/internal/peercall"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/raftstore"
+	"github.com/pushd/pushd/raftstore/wal"
 )
 
 // report describes one node's replicas, as that node sees them.
@@ -30,6 +30,9 @@ type report struct {
 	Free    int64 `json:"free,omitempty"`     // bytes on its disk
 	MinFree int64 `json:"min_free,omitempty"` // below which it has no room; 0 if unknown
 	Cores   int   `json:"cores,omitempty"`    // that it may use; 0 if unknown
+
+	Sync       time.Duration `json:"sync,omitempty"` // see [wal.Stall]
+	StalledFor time.Duration `json:"stalled_for,omitempty"`
 
 	Settings []string `json:"settings,omitempty"` // see Description.Warnings
 	Sources  string   `json:"sources,omitempty"`  // see Description.Sources
@@ -45,6 +48,8 @@ type report struct {
 	Unreached []string `json:"unreached,omitempty"` // ids of the live nodes that it cannot call
 	NoUDP     []string `json:"no_udp,omitempty"`    // see cluster.Cluster.WithoutUDP
 }
+
+func (r *report) stall() wal.Stall { return wal.Stall{Sync: r.Sync, For: r.StalledFor} }
 
 type groupReport struct {
 	Group    uint16          `json:"group"`
@@ -71,21 +76,25 @@ type replicaReport struct {
 // serveReport returns this node's report, or the part of it that the request names.
 func (n *Controller) serveReport(_ context.Context, _ string, req []byte) ([]byte, error) {
 	if string(req) == onlyDisk {
-		disk := n.store.Stats()
-		return json.Marshal(report{Free: disk.Free, MinFree: disk.MinFree})
+		return json.Marshal(n.diskReport())
 	}
 	return json.Marshal(n.report())
 }
 
+// diskReport is the part of the report that is about the disk.
+func (n *Controller) diskReport() report {
+	disk, stall := n.store.Stats(), n.store.Stall()
+	return report{Node: n.dir.NodeID, Free: disk.Free, MinFree: disk.MinFree, NoRoom: n.store.Writable() != nil, Sync: stall.Sync, StalledFor: stall.For}
+}
+
 // report describes this node's open groups.
 func (n *Controller) report() report {
-	own := n.host.Describe()
-	r := report{Node: n.dir.NodeID, Keys: own.Keys, Settings: own.Warnings, Sources: own.Sources, WebPushKey: own.WebPushKey, Foreign: reportForeign(n.gossip), NoRoom: n.store.Writable() != nil}
+	r, own := n.diskReport(), n.host.Describe()
+	r.Keys, r.Settings, r.Sources, r.WebPushKey = own.Keys, own.Warnings, own.Sources, own.WebPushKey
+	r.Foreign = reportForeign(n.gossip)
 	r.LogsPolicies = broker.RetentionOf(n.broker).Logged()
 	r.LogAhead = n.logAhead()
 	r.Unreached, r.NoUDP = slices.Collect(maps.Keys(n.reach.failing(reportAfter))), n.gossip.WithoutUDP()
-	disk := n.store.Stats()
-	r.Free, r.MinFree = disk.Free, disk.MinFree
 	r.Cores = runtime.GOMAXPROCS(0)
 	r.Groups = append(r.Groups, describe(n.catalogGroup, n.dir.NodeID, n.catalogGroup.Applied(), true))
 	for p, g := range n.groups.all() {
@@ -106,7 +115,7 @@ func describe(g *raftstore.Group, self string, position uint64, current bool) gr
 	for _, replica := range g.Replicas() {
 		var lag time.Duration
 		if p, ok := progress[replica.NodeID]; ok && leader == self && p.Acked < g.LastIndex() {
-			lag = time.Since(p.At)
+			lag = min(time.Since(p.At), time.Since(p.Since))
 		}
 		r.Replicas = append(r.Replicas, replicaReport{replica.NodeID, replica.Voter, lag.Milliseconds()})
 	}
@@ -123,6 +132,7 @@ func (n *Controller) status(ctx context.Context) protocol.ClusterStatus {
 	reports := n.reports(ctx)
 	s.Problems = <-clocks
 	notePaths(&s, reports)
+	noteStalls(&s, reports, n.nodeName)
 	adviseLogTime(&s, reports)
 	adviseSources(&s, reports, n.nodeName)
 	adviseWebPushKeys(&s, reports, n.nodeName)
@@ -205,19 +215,15 @@ func (n *Controller) nodeStatus(current *catalog.Catalog, peer cluster.Node) pro
 // does not answer have no position, and this node's report lists it as unreached.
 func (n *Controller) reports(ctx context.Context) []report {
 	own := n.report()
-	nodes := slices.DeleteFunc(peercall.Living(n.gossip.Nodes()), func(peer cluster.Node) bool { return peer.ID == own.Node })
-	responses, errs := make([][]byte, len(nodes)), make([]error, len(nodes))
-	var wg sync.WaitGroup
-	for i, peer := range nodes {
-		wg.Go(func() { responses[i], errs[i] = n.peers.Call(ctx, statusTimeout, peer.ID, methodReport, nil) })
-	}
-	wg.Wait()
-	for i, peer := range nodes {
-		if !responded(errs[i]) && !n.reach.confirms(peer.ID) {
-			own.Unreached = append(own.Unreached, peer.ID)
+	var responses [][]byte
+	for _, result := range n.peers.CallEach(ctx, statusTimeout, peercall.Living(n.gossip.Nodes()), methodReport, nil) {
+		if result.Err == nil {
+			responses = append(responses, result.Response)
+		} else if !responded(result.Err) && !n.reach.confirms(result.Node) {
+			own.Unreached = append(own.Unreached, result.Node)
 		}
 	}
-	return decodeReports(own, slices.DeleteFunc(responses, func(response []byte) bool { return response == nil }))
+	return decodeReports(own, responses)
 }
 
 // reportOf asks one other node, which has to answer fast.
@@ -263,6 +269,7 @@ func (n *Controller) merge(reports []report, group uint16) (leader string, repli
 			if g.Group != group {
 				continue
 			}
+			g.Current = g.Current && r.Sync < stallReported // a hung replica stores nothing
 			own[r.Node] = g
 			if len(g.Replicas) > 0 && (g.Term > best.Term || g.Term == best.Term && g.Leader == r.Node) {
 				best = g

@@ -41,24 +41,35 @@ func Living(nodes []cluster.Node) []cluster.Node {
 
 // Ask is AskAll, of some nodes, alive or not.
 func (c Caller) Ask(ctx context.Context, limit time.Duration, of []cluster.Node, method uint8, req []byte) (answers [][]byte) {
-	var (
-		mu sync.Mutex // guards answers
-		wg sync.WaitGroup
-	)
-	for _, peer := range of {
-		if peer.ID == c.Self {
-			continue
+	for _, result := range c.CallEach(ctx, limit, of, method, req) {
+		if result.Err == nil {
+			answers = append(answers, result.Response)
 		}
-		wg.Go(func() {
-			if answer, err := c.Call(ctx, limit, peer.ID, method, req); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers = append(answers, answer)
-			}
-		})
+	}
+	return answers
+}
+
+// Result is the outcome of a call to one node.
+type Result struct {
+	Node     string // id
+	Response []byte
+	Err      error
+}
+
+// CallEach calls some nodes at once, except this one, and returns their results in the order of the nodes.
+func (c Caller) CallEach(ctx context.Context, limit time.Duration, nodes []cluster.Node, method uint8, req []byte) (results []Result) {
+	for _, node := range nodes {
+		if node.ID != c.Self {
+			results = append(results, Result{Node: node.ID})
+		}
+	}
+	var wg sync.WaitGroup
+	for i := range results {
+		r := &results[i]
+		wg.Go(func() { r.Response, r.Err = c.Call(ctx, limit, r.Node, method, req) })
 	}
 	wg.Wait()
-	return answers
+	return results
 }
 
 // Call asks one node, for a limited time.
