@@ -243,6 +243,12 @@ type Health interface {
 	Started() error // nil once the node has been ready
 }
 
+// ProbedHealth is a [Health] that tells its probes apart.
+type ProbedHealth interface {
+	Health
+	ReadyFor(probe *http.Request) error // replaces Ready
+}
+
 // subscribeTo adapts Broker.Subscribe, because an interface's method can't
 // return another interface.
 func subscribeTo(b Broker) fanout.Source {

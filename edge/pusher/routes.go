@@ -109,8 +109,12 @@ func (r *request) verify(w http.ResponseWriter) (err error) {
 }
 
 // up is the health check of Laravel Reverb.
-func (s *Service) up(w http.ResponseWriter, _ *http.Request) error {
-	if err := s.options.Ready(); err != nil {
+func (s *Service) up(w http.ResponseWriter, r *http.Request) error {
+	ready := s.options.Ready
+	if s.options.ReadyFor != nil {
+		ready = func() error { return s.options.ReadyFor(r) }
+	}
+	if ready() != nil {
 		return protocol.NoLeader.Errorf("this node is not ready; GET /readyz reports why")
 	}
 	return api.WriteJSON(w, http.StatusOK, object{"health": "OK"})

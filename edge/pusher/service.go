@@ -3,6 +3,7 @@ package pusher
 import (
 	"context"
 	"log/slog"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +21,8 @@ type Options struct {
 	Presence api.Presence
 	Policies api.Policies
 	Catalog  func() *catalog.Catalog
-	Ready    func() error // nil if the node can serve clients
+	Ready    func() error                    // nil if the node can serve clients
+	ReadyFor func(probe *http.Request) error // replaces Ready, unless it is nil
 	Log      *slog.Logger
 	Now      func() time.Time // the clock that stamps events; nil means time.Now
 

@@ -9,40 +9,12 @@ import (
 	"github.com/pushd/pushd/broker"
 )
 
-// probes records who asks whether the node is ready.
-type probes struct {
-	mu      sync.Mutex // guards what follows
-	last    time.Time
-	gap     time.Duration // between the last two
-	refused int           // since the node is stopping
-}
-
-func (p *probes) note(refused bool, now time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.last.IsZero() {
-		p.gap = now.Sub(p.last)
-	}
-	p.last = now
-	if refused {
-		p.refused++
-	}
-}
-
-// waiting reports whether a load balancer that probes regularly may not have
-// noticed yet that the node stops.
-func (p *probes) waiting(now time.Time) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.refused < noticeProbes && now.Sub(p.last) < 3*p.gap
-}
-
 // Stop drains the node: it stops being ready, hands over its leaders, tells
 // clients to reconnect elsewhere, and closes everything. It stays a member of
 // the cluster. When ctx ends, Stop no longer waits.
 func (n *Node) Stop(ctx context.Context) {
 	n.once.Do(func() {
-		n.stopping.Store(true)
+		n.stopBegan.Store(new(time.Now()))
 		n.broker.SuspendCommitInterval()
 		n.control.BeginDrain()
 		drained, done := context.WithCancel(ctx)
@@ -77,9 +49,9 @@ func (n *Node) Stop(ctx context.Context) {
 }
 
 // giveNotice keeps serving until load balancers have noticed that the node is
-// no longer ready.
+// no longer ready. That leaves time for the rest of the drain.
 func (n *Node) giveNotice(ctx context.Context) {
-	limit, cancel := context.WithTimeout(ctx, noticeLimit)
+	limit, cancel := context.WithTimeout(ctx, max(noticeLimit, n.reloadable().DrainTimeout-afterNotice))
 	defer cancel()
 	tick := time.NewTicker(noticeLook)
 	defer tick.Stop()
@@ -110,5 +82,9 @@ func (n *Node) drainWindow(readers int) time.Duration {
 		return 0 // there is nowhere to go
 	}
 	window := time.Duration(readers) * time.Second * time.Duration(draining) / time.Duration(moveRate*staying)
-	return min(window, n.reloadable().DrainTimeout*3/4)
+	timeout := n.reloadable().DrainTimeout
+	if began := n.stopBegan.Load(); began != nil { // the notice may have taken most of the timeout
+		window = min(window, max(0, timeout-time.Since(*began)-afterReconnects))
+	}
+	return min(window, timeout*3/4)
 }

@@ -40,7 +40,7 @@ func TestTheHealthListenerServesOnlyProbesAndIgnoresClientLimits(t *testing.T) {
 		for _, prefix := range []string{"", "PROXY TCP4 10.0.0.9 10.0.0.1 1 2\r\n", "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"} {
 			wantHealthStatus(s, prefix, map[string]int{"/livez": 200, "/readyz": 200, "/startupz": 200, "/v1/cluster": 404, "/debug/config": 404})
 		}
-		n.stopping.Store(true)
+		n.stopBegan.Store(new(time.Now()))
 		wantHealthStatus(s, "", map[string]int{"/livez": 200, "/readyz": 503})
 	})
 }

@@ -27,10 +27,11 @@ const (
 	askTimeout      = peercall.AskTimeout
 	defaultDrain    = 25 * time.Second       // less than the 30 s after which orchestrators kill
 	stopGrace       = 3 * time.Second        // after the drain, until the node exits whatever has not stopped
-	noticeLimit     = 5 * time.Second        // a stopping node serves on so that who probes it learns of it
+	noticeLimit     = 5 * time.Second        // a stopping node serves on so that who probes it learns of it,
+	afterNotice     = 20 * time.Second       // or for longer, until so much of the drain timeout is left
+	afterReconnects = time.Second            // of the drain timeout that is left when the last client is told to reconnect
 	noticeLook      = 20 * time.Millisecond  // between looks whether they have
 	handOverPause   = 50 * time.Millisecond  // between looks for leaderships that returned to a draining node
-	noticeProbes    = 3                      // probes that have to fail for a load balancer to believe it
 	moveRate        = 2000                   // clients that one node takes over in a second from those that drain
 	joinReminder    = 5 * time.Second        // between log lines while no member of --join answers
 	joinReminderMax = time.Minute            // the longest such pause: each is twice as long as the one before

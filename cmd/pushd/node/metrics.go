@@ -36,7 +36,7 @@ func (n *Node) certificateTimes(now time.Time) map[string]uint64 {
 
 func (n *Node) clusterStats() telemetry.Cluster {
 	s := telemetry.Cluster(n.control.Stats())
-	if n.serving() == nil && !n.stopping.Load() {
+	if n.serving() == nil && n.stopBegan.Load() == nil {
 		s.Ready = 1
 	}
 	return s

@@ -67,8 +67,8 @@ type Node struct {
 	door                  edge.ListenerOptions // of clients
 	proxies               []netip.Prefix
 	probes                probes
-	stopping              atomic.Bool
-	started               atomic.Bool // it has been ready
+	stopBegan             atomic.Pointer[time.Time] // nil until Stop is called
+	started               atomic.Bool               // it has been ready
 	health                healthPort
 	keys                  atomic.Pointer[peer.Keys] // nil: none
 

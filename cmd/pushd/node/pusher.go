@@ -27,7 +27,7 @@ func (p *pusherApps) start(run context.Context, n *Node) {
 	p.node = n
 	p.Service = pusher.New(pusher.Options{
 		NodeID: n.dir.NodeID, Broker: n.broker, Presence: presenceAPI{n}, Policies: policies{n}, Catalog: records.Catalog,
-		Ready: n.Ready, Log: n.log, Now: n.clock.Now, Ask: p.ask, Joined: func() { p.recorder.Notice() },
+		ReadyFor: n.ReadyFor, Log: n.log, Now: n.clock.Now, Ask: p.ask, Joined: func() { p.recorder.Notice() },
 	})
 	p.SetApps(n.cfg.PusherApps)
 	records.Scheme = p.Webhooks()

@@ -3,15 +3,25 @@ package node
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
+
+	"github.com/pushd/pushd/edge"
 )
 
 // Ready returns nil when a load balancer should send clients to the node. A starting node must know the cluster, have caught
-// up, and see a leader in every partition. After that, only a node that is cut off or about to stop is not ready. The error
-// joins all that is missing. Ready answers probes from outside, and learns from them.
-func (n *Node) Ready() error {
-	stopping := n.stopping.Load()
-	n.probes.note(stopping, time.Now())
+// up, and see a leader in every partition. After that, only a node that is cut off, has a stalled disk or is about to stop is
+// not ready. The error joins all that is missing. Ready answers probes from outside, and learns from them.
+func (n *Node) Ready() error { return n.answerProbe(probeSource{}) }
+
+var _ edge.ProbedHealth = (*Node)(nil)
+
+// ReadyFor is [Node.Ready] for a probe whose request is known. A stopping node waits for each source of probes.
+func (n *Node) ReadyFor(r *http.Request) error { return n.answerProbe(sourceOf(r)) }
+
+func (n *Node) answerProbe(source probeSource) error {
+	stopping := n.stopBegan.Load() != nil
+	n.probes.note(source, stopping, time.Now())
 	if stopping {
 		return errors.New("this node is shutting down")
 	}

@@ -1,0 +1,114 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+)
+
+// balancer checks a node's readiness regularly.
+type balancer struct {
+	host            string
+	interval, phase time.Duration
+}
+
+// check counts the refusals until the node is gone or ctx ends.
+func (b balancer) check(ctx context.Context, s *sim) (refusals int) {
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return s.net.Dial(ctx, b.host, addr) }
+	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	for wait := b.phase; ; wait = b.interval {
+		select {
+		case <-ctx.Done():
+			return refusals
+		case <-time.After(wait):
+		}
+		if response, err := client.Get("http://" + host(0) + ":7340/readyz"); err == nil {
+			_ = response.Body.Close()
+			if response.StatusCode == http.StatusServiceUnavailable {
+				refusals++
+			}
+		}
+	}
+}
+
+func TestAStoppingNodeServesUntilEachCheckerHasSeenTwoFailures(t *testing.T) {
+	const a, b, s = "10.0.2.1", "10.0.2.2", time.Second
+	for name, c := range map[string]struct {
+		timeout   time.Duration // 0: the default
+		balancers []balancer
+		refusals  int           // that each has to see
+		within    time.Duration // the node has to stop
+	}{
+		"nobody":                     {120 * s, nil, 0, s},
+		"a single check":             {120 * s, []balancer{{a, time.Hour, 0}}, 0, s},
+		"every 30 s":                 {120 * s, []balancer{{a, 30 * s, 0}}, 2, 101 * s},
+		"every 5 s":                  {120 * s, []balancer{{a, 5 * s, 0}}, 2, 31 * s},
+		"a slow one beside a fast":   {120 * s, []balancer{{a, s, 0}, {b, 30 * s, 0}}, 2, 101 * s},
+		"three from one address":     {0, []balancer{{a, 2 * s, 0}, {a, 2 * s, 2 * s / 3}, {a, 2 * s, 4 * s / 3}}, 2, 6 * s},
+		"three at the same moment":   {120 * s, []balancer{{a, 5 * s, 0}, {a, 5 * s, 0}, {a, 5 * s, 0}}, 2, 11 * s},
+		"the image's, with defaults": {0, []balancer{{a, 10 * s, 0}}, 0, 6 * s},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSim(t, func(t *testing.T, world *sim) {
+				world.adjust = func(cfg *Config) { cfg.DrainTimeout = c.timeout }
+				world.start(0)
+				world.within(time.Minute, "a ready node", func() bool { return world.node(0).ready() == nil })
+				ctx, cancel := context.WithCancel(t.Context())
+				var checkers sync.WaitGroup
+				for _, b := range c.balancers {
+					checkers.Go(func() {
+						if got := b.check(ctx, world); got < c.refusals {
+							t.Errorf("%+v saw %d failures, want %d", b, got, c.refusals)
+						}
+					})
+				}
+				time.Sleep(30*s + s/10)
+				n, began := world.node(0), time.Now()
+				world.Stop(0)
+				if took := time.Since(began); took > c.within {
+					t.Errorf("the node stopped after %v, want at most %v", took, c.within)
+				}
+				if left := n.reloadable().DrainTimeout - time.Since(began); left < afterNotice-s {
+					t.Errorf("%v of the drain timeout were left for the clients", left)
+				}
+				cancel()
+				checkers.Wait()
+			})
+		})
+	}
+}
+
+func TestReconnectsFitIntoWhatTheNoticeHasLeft(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.adjust = func(cfg *Config) { cfg.DrainTimeout = 2 * time.Minute }
+		s.found()
+		const readers = 1_000_000
+		if got := s.node(0).drainWindow(readers); got != 90*time.Second {
+			t.Errorf("got %v without a notice, want three quarters of the timeout", got)
+		}
+		s.node(0).stopBegan.Store(new(time.Now().Add(-100 * time.Second)))
+		if got := s.node(0).drainWindow(readers); got != 19*time.Second {
+			t.Errorf("got %v after a notice of 100 s, want 19 s", got)
+		}
+	})
+}
+
+func TestManyAddressesDoNotDisplaceARegularChecker(t *testing.T) {
+	var p probes
+	checker, now := probeSource{host: "checker"}, time.Now()
+	p.note(checker, false, now.Add(-time.Second))
+	p.note(checker, false, now)
+	for i := range 10 * maxProbeSources {
+		p.note(probeSource{host: fmt.Sprint(i)}, true, now)
+	}
+	if !p.waiting(now) || len(p.sources) > maxProbeSources+1 {
+		t.Errorf("got waiting=%t with %d sources, want to wait with at most %d", p.waiting(now), len(p.sources), maxProbeSources+1)
+	}
+	if p.waiting(now.Add(time.Minute)) {
+		t.Error("it waits for a checker that has gone")
+	}
+}
