@@ -16,6 +16,8 @@ type Outage struct {
 	Harmless bool   // the struck node serves too
 	Zone     bool   // it strikes the node's whole zone
 	Port     string // that the status of every node has to name, with the struck node
+	Cause    string // a word that it has to name likewise
+	Slows    bool   // no sound majority is left, so publishes need not be prompt
 }
 
 // Spared returns the nodes that have to serve while an outage strikes one.

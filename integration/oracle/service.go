@@ -4,13 +4,34 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 )
 
 // Service checks that every reader keeps receiving the events of publishers that never retry, and none twice.
+// It can also limit how long those publishers wait.
 type Service struct {
 	mu       sync.Mutex // guards what follows
 	acked    []string
 	received map[[2]string]bool // by reader and payload
+	limit    time.Duration      // of a publish; 0: none
+	from     time.Time          // since when it applies
+}
+
+// ExpectPrompt limits the duration of the publishes that begin from a moment on. A limit of 0 ends that.
+func (s *Service) ExpectPrompt(from time.Time, limit time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.from, s.limit = from, limit
+}
+
+// Timed takes the start and the end of a publish, and returns an error if it had to be prompt and was not.
+func (s *Service) Timed(began, ended time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if took := ended.Sub(began); s.limit > 0 && !began.Before(s.from) && took > s.limit {
+		return fmt.Errorf("a publish took %v, although the cluster has had time to react; want at most %v", took, s.limit)
+	}
+	return nil
 }
 
 // Acknowledged takes the payload of a successful publish. Each is unique.

@@ -103,6 +103,11 @@ func (s *Service) Stop() int {
 	return s.oracle.Count()
 }
 
+// ExpectPrompt limits the duration of the publishes that begin after a delay. A limit of 0 ends that.
+func (s *Service) ExpectPrompt(after, limit time.Duration) {
+	s.oracle.ExpectPrompt(time.Now().Add(after), limit)
+}
+
 // WantProgress waits for new events, and for every reader to have them. A member's join and leave at the first node must
 // reach the last.
 func (s *Service) WantProgress() {

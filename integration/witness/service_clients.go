@@ -31,6 +31,7 @@ func (s *Service) publish(node int) error {
 			topic, payload := next()
 			return fmt.Sprintf(`{"topic":%q,"data":%s}`, topic, payload)
 		}
+		began := time.Now()
 		switch turn % 3 {
 		case 0:
 			topic, payload := next()
@@ -43,6 +44,7 @@ func (s *Service) publish(node int) error {
 		for i := 0; err == nil && i < len(payloads); i++ {
 			s.oracle.Acknowledged(payloads[i])
 		}
+		err = cmp.Or(err, s.oracle.Timed(began, time.Now()))
 	}
 	return err
 }

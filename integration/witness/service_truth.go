@@ -12,28 +12,37 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// CheckTruth checks the status of every node that responds, while a fault strikes one. If publishes fail there, no node may
-// be healthy, the nodes of the service have to name the struck one, and it must not be ready. With a port, all nodes have to
-// name both, whether publishes fail or not.
-func (s *Service) CheckTruth(struck int, name, port string) error {
-	var batch []string
-	for i := range serviceTopics {
-		batch = append(batch, fmt.Sprintf(`{"topic":"truth.%d","data":0}`, i))
-	}
-	failing := !s.w.send(struck, AdminKey, http.MethodPost, "/v1/events", "["+strings.Join(batch, ",")+"]").ok()
+// CheckTruth checks the status of every node that responds, while a fault strikes one. If publishes or lists fail there, no
+// node may be healthy, the nodes of the service have to name the struck one, and it must not be ready. With a cause, such as
+// a port or "disk", all nodes have to name both, whether requests fail or not.
+func (s *Service) CheckTruth(struck int, name, cause string) error {
+	failing := s.failsAt(struck)
 	if failing && s.w.send(struck, AdminKey, http.MethodGet, "/readyz", "").ok() {
-		return fmt.Errorf("%s is ready, although its publishes fail", name)
+		return fmt.Errorf("%s is ready, although its requests fail", name)
 	}
 	for node := range s.w.options.Nodes {
 		truth, serves := oracle.Truth{Faulty: true, Failing: failing}, slices.Contains(s.nodes, node)
-		if port != "" || failing && serves {
-			truth.Cause = []string{"node " + name, port}
+		if cause != "" || failing && serves {
+			truth.Cause = []string{"node " + name, cause}
 		}
 		if responded, err := s.checkStatus(node, truth); err != nil && (responded || serves) {
 			return err
 		}
 	}
 	return nil
+}
+
+// failsAt reports whether a node fails to publish to some partition, or to list the topics afterwards.
+func (s *Service) failsAt(node int) bool {
+	var batch []string
+	for i := range serviceTopics {
+		batch = append(batch, fmt.Sprintf(`{"topic":"truth.%d","data":0}`, i))
+	}
+	if !s.w.send(node, AdminKey, http.MethodPost, "/v1/events", "["+strings.Join(batch, ",")+"]").ok() {
+		return true
+	}
+	_, err := s.request(node, http.MethodGet, "/v1/topics?limit=1", "")
+	return err != nil
 }
 
 // CheckCalm checks that no node reports a problem or a warning.

@@ -24,7 +24,7 @@ var (
 
 // TestDisksSurviveStuckReaders plays 40 days of a steady workload that fits its disks with the ordinary retention, and
 // would fill them within days if the stuck readers kept everything. Only a stuck consumer's topics may refuse an event, that
-// consumer and the healthy readers lose none, and the others lose none without a gap.
+// consumer and the healthy readers lose none, and the others lose none without a gap. Every publish is prompt.
 //
 // PUSHD_SEED is the first seed, PUSHD_DISK_SEEDS their number, and PUSHD_DISK_MIB the size of the median disk.
 func TestDisksSurviveStuckReaders(t *testing.T) {
@@ -113,6 +113,9 @@ func (h *backlogHistory) publish() {
 		if err != nil && (s.reader.kind != abandonedConsumer || protocol.CodeOf(err) != protocol.BacklogFull) {
 			h.Fatalf("after %v, a topic of the %s: %v\n%s\n%s", h.elapsed, s.reader.kind, err, h.describeSpace(), h.warnings())
 		}
+	}
+	if h.slowest > promptWithin {
+		h.Fatalf("after %v, a publish took %v without a fault\n%s", h.elapsed, h.slowest, h.describeSpace())
 	}
 	h.runWorker(h.worked)
 	time.Sleep(time.Second)

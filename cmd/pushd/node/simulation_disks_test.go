@@ -84,7 +84,8 @@ type finiteCluster struct {
 	readers []*accountedReader
 	reports string // the cursor of the dead letters and gaps
 	elapsed time.Duration
-	serial  int // of the last event
+	slowest time.Duration // of the offers
+	serial  int           // of the last event
 
 	endpoints http.ServeMux
 }
@@ -200,7 +201,10 @@ func (c *finiteCluster) offer(prefix string, topics, events, bytes int) (refusal
 			}
 			batch[i].Event = protocol.Event{Topic: fmt.Sprint(prefix, ".", topic), ID: fmt.Sprint(c.serial), ContentType: "text/plain", Data: data}
 		}
-		for i, r := range c.node(c.chance.IntN(simFounders)).broker.PublishBatch(c.Context(), batch) {
+		began := time.Now()
+		results := c.node(c.chance.IntN(simFounders)).broker.PublishBatch(c.Context(), batch)
+		c.slowest = max(c.slowest, time.Since(began))
+		for i, r := range results {
 			if r.Err != nil {
 				refusal = r.Err
 				continue

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -17,6 +18,8 @@ const (
 	truthWithin      = 30 * time.Second
 	siteReplaceAfter = time.Minute
 	outageFor        = 2 * time.Minute
+	reactWithin      = 10 * time.Second // after which publishes at a sound majority take
+	promptWithin     = 2 * time.Second  // at most so long
 )
 
 // site is a simulation of storage nodes in three zones, and one edge node.
@@ -127,7 +130,10 @@ func (s site) build() {
 		store := c.network.store
 		c.network.store = func(o *raftstore.Options) {
 			store(o)
-			o.SnapshotBytes, o.TransferRate = 16<<10, 1<<10
+			o.SnapshotBytes = 16 << 10
+			if s.wrapFS == nil { // a replica on a faulty disk misses too much for that
+				o.TransferRate = 1 << 10
+			}
 		}
 	}
 	for i := range s.machines {
@@ -167,7 +173,8 @@ func (s *sim) startService(nodes []int, pause time.Duration) *witness.Service {
 	return witness.StartService(o, nodes)
 }
 
-func (s site) serveThrough(outage nemesis.Outage, struck int, duration time.Duration) {
+// serveThrough leaves an outage in place. Once the status has told the truth, more can happen meanwhile.
+func (s site) serveThrough(outage nemesis.Outage, struck int, duration time.Duration, meanwhile ...func()) {
 	spared := outage.Spared(s, struck)
 	first := s.chance.IntN(len(spared) - 1) // subscribers are there and at the last node
 	spared[0], spared[first] = spared[first], spared[0]
@@ -180,13 +187,21 @@ func (s site) serveThrough(outage nemesis.Outage, struck int, duration time.Dura
 	s.Note("%s: %s", s.name(struck), outage.Name)
 	mend := outage.Strike(s, struck, (struck+1+s.chance.IntN(s.storage))%len(s.machines))
 	end := time.After(duration)
+	if !outage.Slows {
+		service.ExpectPrompt(reactWithin, promptWithin)
+	}
 	time.Sleep(truthWithin)
-	s.wrong(service.CheckTruth(struck, s.name(struck), outage.Port))
+	s.wrong(service.CheckTruth(struck, s.name(struck), cmp.Or(outage.Port, outage.Cause)))
 	service.WantProgress()
+	for _, happen := range meanwhile {
+		happen()
+		service.WantProgress()
+	}
 	<-end
 	service.WantProgress()
 
 	s.Note("mended")
+	service.ExpectPrompt(0, 0)
 	mend()
 	s.await(5*time.Minute, func() error {
 		s.rebalance()

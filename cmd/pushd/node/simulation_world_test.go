@@ -22,6 +22,7 @@ import (
 	"github.com/pushd/pushd/integration/oracle"
 	"github.com/pushd/pushd/integration/witness"
 	"github.com/pushd/pushd/raftstore"
+	"github.com/pushd/pushd/raftstore/disk"
 	"github.com/pushd/pushd/raftstore/disk/memdisk"
 )
 
@@ -40,15 +41,16 @@ type sim struct {
 	dir        string
 	partitions int
 	steps      int
-	pace       time.Duration     // publishers pause so many times as long as in a busy history
-	bulk       int               // events in a large batch
-	edges      bool              // nodes after the founders hold no replicas
-	frail      int               // the machine whose disk may lose what it has
-	damaged    bool              // and it has
-	alike      bool              // all nodes are started with the addresses of the founders
-	adjust     func(*Config)     // changes the settings of nodes that start; may be nil
-	flipped    map[string]string // by segment name, the suffix of its damaged file
-	firstKept  map[string]uint64 // the first offset that the policies keep, for topics with a past
+	pace       time.Duration                         // publishers pause so many times as long as in a busy history
+	bulk       int                                   // events in a large batch
+	edges      bool                                  // nodes after the founders hold no replicas
+	frail      int                                   // the machine whose disk may lose what it has
+	damaged    bool                                  // and it has
+	alike      bool                                  // all nodes are started with the addresses of the founders
+	adjust     func(*Config)                         // changes the settings of nodes that start; may be nil
+	wrapFS     func(machine int, fs disk.FS) disk.FS // changes the disk of nodes that start; may be nil
+	flipped    map[string]string                     // by segment name, the suffix of its damaged file
+	firstKept  map[string]uint64                     // the first offset that the policies keep, for topics with a past
 	referee    referee
 	ledger     *oracle.Ledger
 	register   oracle.CompareAndSet
@@ -182,7 +184,10 @@ func (s *sim) name(i int) string { return fmt.Sprintf("n%d-%d", i+1, s.machines[
 func (s *sim) dataOf(i int) string { return filepath.Join(s.dir, s.name(i)) }
 
 // config is how the node of a machine runs, at a host.
-func (s *sim) config(i int, at, dir string, disk *memdisk.Volatile) Config {
+func (s *sim) config(i int, at, dir string, fs disk.FS) Config {
+	if s.wrapFS != nil {
+		fs = s.wrapFS(i, fs)
+	}
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
@@ -194,7 +199,7 @@ func (s *sim) config(i int, at, dir string, disk *memdisk.Volatile) Config {
 		network: network{
 			listen: s.net.Listen, transport: s.net.Transport(at + ":7342"), dial: dial,
 			endpoints: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }},
-			store:     func(o *raftstore.Options) { o.SegmentBytes, o.FS = 256<<10, disk },
+			store:     func(o *raftstore.Options) { o.SegmentBytes, o.FS = 256<<10, fs },
 			wall:      func() time.Time { return time.Now().Add(s.aheadOf(i)) },
 		},
 	}
