@@ -145,12 +145,18 @@ type restore struct {
 	total  protocol.RestoreResult
 }
 
+// add sends the request first if the event would take it beyond restoreBytes, which is the default limit of common proxies.
 func (r *restore) add(ctx context.Context, e *protocol.Event) error {
-	r.body = wire.AppendSnapshotEvent(r.body, e)
-	if r.events++; r.events < protocol.MaxBatchEvents && len(r.body) < restoreBytes {
-		return nil
+	longer := wire.AppendSnapshotEvent(r.body, e)
+	if r.events == protocol.MaxBatchEvents || r.events > 0 && len(longer) > restoreBytes {
+		if err := r.send(ctx); err != nil {
+			return err
+		}
+		longer = wire.AppendSnapshotEvent(r.body, e)
 	}
-	return r.send(ctx)
+	r.body = longer
+	r.events++
+	return nil
 }
 
 func (r *restore) send(ctx context.Context) error {

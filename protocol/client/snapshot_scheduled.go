@@ -74,7 +74,7 @@ func scheduledRestoreRequest(events []*protocol.ScheduledEvent) (r request, n in
 	body := wire.AppendScheduledEvent([]byte(`{"scheduled":[`), events[0])
 	for n = 1; n < min(len(events), protocol.MaxBatchEvents); n++ {
 		longer := wire.AppendScheduledEvent(append(body, ','), events[n])
-		if len(longer) > restoreBytes {
+		if len(longer)+len("]}") > restoreBytes {
 			break
 		}
 		body = longer
