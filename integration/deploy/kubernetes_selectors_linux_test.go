@@ -31,6 +31,42 @@ func (s labelSelector) matches(labels map[string]string) bool {
 	return true
 }
 
+type spreadRule struct {
+	Key           string        `yaml:"topologyKey"`
+	Selector      labelSelector `yaml:"labelSelector"`
+	Unsatisfiable string        `yaml:"whenUnsatisfiable"`
+}
+
+// spreadRules returns the preferences that storage pods state, since an autoscaler knows no others.
+func spreadRules(t *testing.T) (zones, hosts spreadRule) {
+	var set struct {
+		Spec struct {
+			Template struct {
+				Spec struct {
+					Spread   []spreadRule `yaml:"topologySpreadConstraints"`
+					Affinity struct {
+						Anti struct {
+							Preferred []struct {
+								Term spreadRule `yaml:"podAffinityTerm"`
+							} `yaml:"preferredDuringSchedulingIgnoredDuringExecution"`
+						} `yaml:"podAntiAffinity"`
+					}
+				}
+			}
+		}
+	}
+	decodePrinted(t, "StatefulSet", "pushd", &set)
+	pod := set.Spec.Template.Spec
+	if len(pod.Spread) != 1 || len(pod.Affinity.Anti.Preferred) != 1 {
+		t.Fatalf("got %+v, want one spread constraint and one preferred anti-affinity", pod)
+	}
+	zones, hosts = pod.Spread[0], pod.Affinity.Anti.Preferred[0].Term
+	if zones.Key != "topology.kubernetes.io/zone" || zones.Unsatisfiable != "ScheduleAnyway" || hosts.Key != "kubernetes.io/hostname" {
+		t.Errorf("got %+v and %+v, want preferences for zones and hosts", zones, hosts)
+	}
+	return zones, hosts
+}
+
 func TestTheManifestSelectsReleasedPodsAndKeepsEdgePodsOutOfTheBudget(t *testing.T) {
 	set, edges := printedStatefulSet(t), printedEdges(t)
 	released := map[string]string{"app": "pushd"}
@@ -44,6 +80,7 @@ func TestTheManifestSelectsReleasedPodsAndKeepsEdgePodsOutOfTheBudget(t *testing
 		decodePrinted(t, "Service", name, &s)
 		return labelSelector{Labels: s.Spec.Selector}
 	}
+	zones, hosts := spreadRules(t)
 	var budget workload
 	decodePrinted(t, "PodDisruptionBudget", "pushd", &budget)
 	pods := map[string]map[string]string{"released": released, "storage": set.Spec.Template.Metadata.Labels, "edge": edges.Spec.Template.Metadata.Labels}
@@ -54,7 +91,8 @@ func TestTheManifestSelectsReleasedPodsAndKeepsEdgePodsOutOfTheBudget(t *testing
 	}{
 		{"the clients' Service", service("pushd"), []string{"released", "storage", "edge"}},
 		{"the Service of DNS names", service("pushd-nodes"), []string{"released", "storage", "edge"}},
-		{"the scheduler's Service", service("pushd-storage"), []string{"storage"}},
+		{"the spread over zones", zones.Selector, []string{"storage"}},
+		{"the spread over hosts", hosts.Selector, []string{"storage"}},
 		{"the disruption budget", budget.Spec.Selector, []string{"released", "storage"}},
 		{"the Deployment", edges.Spec.Selector, []string{"edge"}},
 	} {

@@ -16,6 +16,9 @@ kind: Service
 metadata:
   name: pushd
   labels: {app: pushd}
+  annotations:
+    # An AWS Application Load Balancer would check "/", which redirects.
+    alb.ingress.kubernetes.io/healthcheck-path: /readyz
 spec:
   selector: {app: pushd}
   ports:
@@ -35,17 +38,6 @@ spec:
     - {name: peer, port: 7341}
     - {name: gossip, port: 7342}
     - {name: gossip-udp, port: 7342, protocol: UDP}
----
-# The scheduler's default rules spread a pod over hosts and zones, counting the pods that share all its Services.
-# This one keeps edge pods out of that count. Any topologySpreadConstraints would replace those rules.
-apiVersion: v1
-kind: Service
-metadata:
-  name: pushd-storage
-  labels: {app: pushd}
-spec:
-  clusterIP: None
-  selector: {app: pushd, role: storage}
 ---
 # Keeps a quorum while machines are drained by evicting one storage pod at a time.
 apiVersion: policy/v1
@@ -77,6 +69,24 @@ spec:
   template:
     metadata:
       labels: {app: pushd, role: storage}
+      {{- template "pod's annotations"}}
+    spec:
+      # Autoscalers follow only the rules that a pod states. Hosts are no second spread constraint, because the
+      # scheduler would ignore both on machines without a zone.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: pushd, role: storage}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app: pushd, role: storage}
       {{- template "pod up to its image" .}}
 {{if gt (len .Nodes) 1}}          # Every pod has the same list. A new cluster is bootstrapped only when all of them are up and empty.
           args: [agent, join{{range $i, $n := .Nodes}}, "pushd-{{$i}}.pushd-nodes:7342"{{end}}]
@@ -103,6 +113,8 @@ spec:
   template:
     metadata:
       labels: {app: pushd, role: edge}
+      {{- template "pod's annotations"}}
+    spec:
       {{- template "pod up to its image" .}}
           args: [agent, join{{range $i, $n := .Nodes}}, "pushd-{{$i}}.pushd-nodes:7342"{{end}}]
           env:
@@ -111,11 +123,13 @@ spec:
         - name: data
           emptyDir: {}
 
-{{- define "pod up to its image"}}
+{{- define "pod's annotations"}}
       annotations:
         prometheus.io/scrape: "true"
         prometheus.io/port: "7343"
-    spec:
+{{- end}}
+
+{{- define "pod up to its image"}}
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
