@@ -99,7 +99,7 @@ func runReplace(t *trial) {
 		})
 	})
 	t.report("of those, handovers to the new node", "%d", t.elections()[spare])
-	t.report("p99 of a bare sync on the same disk", "%s ms", figure(syncs.percentile(99)))
+	t.Logf("p99 of a bare sync on the same disk: %s ms", figure(syncs.percentile(99)))
 }
 
 // bareSyncs runs a workload, and meanwhile overwrites and syncs a file in a directory. It returns the latencies from

@@ -51,7 +51,8 @@ func runCold(t *trial) {
 		inFlight, rate = float64(after-before)/float64(time.Since(began)), float64(r.reads.Load()-done)/time.Since(began).Seconds()
 	})
 	t.report("other users' p99 beside 32 readers", "%s ms", figure(crowded.percentile(99)))
-	t.report("their reads per second; disk reads in flight", "%s; %s", figure(rate), figure(inFlight))
+	t.report("their reads per second", "%s", figure(rate))
+	t.Logf("disk reads in flight: %s", figure(inFlight))
 }
 
 type coldReader struct {

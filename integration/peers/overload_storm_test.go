@@ -76,7 +76,7 @@ func runStorm(t *trial, c certificate) {
 	t.report("clients back", "%s", strings.Join(append(back, progress.backAfter(last.at.Sub(first.at))), "; "))
 	t.report("failed attempts", "%s", thousands(progress.Failed))
 	t.report("CPU per client that is back", "%s× a calm connection's %s ms", figure(each/float64(calm)), figure(calm.Seconds()*1e3))
-	t.report(stormCores, "%s", last.coresSince(first))
+	t.Logf("%s: %s", stormCores, last.coresSince(first))
 }
 
 func (p stormProgress) backAfter(d time.Duration) string {
