@@ -105,6 +105,9 @@ var quotes = []quote{
 	{"README.md", "publishing pauses for %s ms (NATS JetStream: %s ms).", "failover", 1, []int{1, 2}},
 	{"README.md", "an idle WebSocket takes %s KiB of memory (Nchan: %s KiB, centrifuge: %s KiB).", "memory", 2, []int{1, 4, 2}},
 	{"README.md", "With TLS it takes %s KiB (centrifuge: %s KiB).", "memory", 3, []int{1, 2}},
+	{"README.md", "the pause is %s ms (JetStream: %s ms)", "failover", 2, []int{1, 2}},
+	{"README.md", "a delivery takes %s µs of CPU (centrifuge: %s µs, Nchan: %s µs).", "deliver", 6, []int{1, 2, 4}},
+	{"README.md", "The p99 latency is %s ms (centrifuge: %s ms, Nchan: %s ms).", "deliver-latency", 4, []int{1, 2, 4}},
 }
 
 // pattern matches the sentence with any figures.
