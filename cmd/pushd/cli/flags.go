@@ -205,6 +205,7 @@ func inherit(commands []*cli.Command) {
 				f.DisableDefaultText = true
 			}
 		}
+		c.Flags = ownFlagsFirst(c.Flags)
 		addSpellings(c)
 		if c.Before == nil { // "check node" has its own, and no selectors
 			c.Before = refuseEmptySelectors

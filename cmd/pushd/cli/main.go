@@ -107,6 +107,7 @@ func newApp(in io.Reader, out, talk io.Writer) *cli.App {
 			group("Troubleshoot", rejectionsCommand(), connectionsCommand(), checkCommand(), debugCommand(), benchCommand()),
 		),
 	}
+	fitHelpToTerminals()
 	addBorrowedVerbs(app.Commands)
 	inherit(app.Commands)
 	return app

@@ -9,14 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// runWithReply runs a command on a pseudo-terminal at which the user has typed a line, and returns its exit code.
-func runWithReply(t *testing.T, line string, args ...string) int {
+// openTerminal returns both ends of a pseudo-terminal.
+func openTerminal(t *testing.T) (keyboard, tty *os.File) {
 	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Skip("no pseudo-terminal:", err)
 	}
-	defer func() { _ = keyboard.Close() }()
+	t.Cleanup(func() { _ = keyboard.Close() })
 	if err := unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -24,11 +24,18 @@ func runWithReply(t *testing.T, line string, args ...string) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tty, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	tty, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = tty.Close() }()
+	t.Cleanup(func() { _ = tty.Close() })
+	return keyboard, tty
+}
+
+// runWithReply runs a command on a pseudo-terminal at which the user has typed a line, and returns its exit code.
+func runWithReply(t *testing.T, line string, args ...string) int {
+	t.Helper()
+	keyboard, tty := openTerminal(t)
 	if _, err := fmt.Fprintln(keyboard, line); err != nil {
 		t.Fatal(err)
 	}

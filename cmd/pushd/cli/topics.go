@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/urfave/cli/v2"
@@ -12,6 +13,8 @@ import (
 
 func topicsCommand() *cli.Command {
 	c := listNoun("topics", "list topics", topicFlags, withClient(0, listTopics), &cli.Command{
+		Name: "info", Usage: "show one topic", ArgsUsage: "TOPIC", Flags: append(clientFlags(), staleFlag()), Action: withClient(1, showTopic),
+	}, &cli.Command{
 		Name: "rm", Usage: "delete a topic and all its events, including pending ones", ArgsUsage: "TOPIC", Flags: append(clientFlags(), dryRunFlag(), forceFlag()),
 		Action: withClient(1, removeTopic),
 	})
@@ -44,6 +47,11 @@ func listTopics(c *cli.Context, cl *client.Client, p *printer) error {
 		return printTopics(c, cl, p)
 	}
 	return err
+}
+
+// showTopic is "topics info". Without an argument, it shows the topic of that name.
+func showTopic(c *cli.Context, cl *client.Client, p *printer) error {
+	return printTopics(c, cl, p, cmp.Or(c.Args().First(), typedVerb(c)))
 }
 
 func removeTopic(c *cli.Context, cl *client.Client, p *printer) error {
