@@ -132,7 +132,7 @@ func TestABackupOfATopicThatWasDeletedAndMadeAgainIsNotMixed(t *testing.T) {
 }
 
 func TestARestoreThatTheReplicaRefusesFails(t *testing.T) {
-	f := newFixture(t, 1)
+	f := newFixture(t, 1).logPolicies()
 	f.logs[0].partition.Apply(1000, command.EncodeForget(1, nil)) // Apply answers nil
 	if got, err := f.Restore(context.Background(), 7, kept("a", 1, 3)); err == nil {
 		t.Errorf("got %+v, want an error", got)
@@ -172,8 +172,7 @@ func TestHousekeepingDoesNotRetimeARunningRestore(t *testing.T) {
 
 func TestRestoringASenderNeedsAnUpgradedCluster(t *testing.T) {
 	f := newFixture(t, 1)
-	mixed := New(Options{Self: "other", Dir: t.TempDir(), Applications: func() bool { return false }})
-	defer mixed.Close()
+	mixed := newNode(t, Options{Self: "other", Applications: func() bool { return false }})
 	mixed.SetCatalog(f.Broker.catalog.Load())
 	events := kept("a", 1, 2)
 	events[1].Sender = "ann"

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/pushd/pushd/broker/internal/replica"
 )
@@ -14,7 +15,8 @@ func TestAStartThatResolvesLateIsNotCachedIfItIsOnDisk(t *testing.T) {
 		for range 2 * replica.DefaultTailBytes / (512 << 10) {
 			f.publish("a.b", strings.Repeat("x", 512<<10))
 		}
-		for range 20 { // the background scan may finish before Subscribe returns
+		time.Sleep(5 * time.Second) // until retention has run, nothing counts as cached
+		for range 20 {              // the background scan may finish before Subscribe returns
 			s := f.subscribe("-100", "a.*")
 			if synctest.Wait(); s.Cached() {
 				t.Fatal("got Cached, but the next Pull reads from disk")

@@ -20,13 +20,11 @@ type mirror struct {
 }
 
 func newMirror(leader *fixture) mirror {
-	b := newBroker(Options{Self: "mirror", Dir: leader.t.TempDir(), Peers: &directPeers{to: leader.Broker}})
-	leader.t.Cleanup(b.Close)
-	m := mirror{&fixture{Broker: b, t: leader.t}, leader}
+	m := mirror{newManualNode(leader.t, Options{Self: "mirror", Peers: &directPeers{to: leader.Broker}}), leader}
 	for id := range leader.logs {
 		m.open(uint16(id))
 	}
-	b.SetCatalog(leader.catalog.Load())
+	m.SetCatalog(leader.catalog.Load())
 	return m
 }
 

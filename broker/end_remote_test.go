@@ -51,7 +51,7 @@ func (mutePeers) Call(ctx context.Context, _ string, _ uint8, _ []byte) ([]byte,
 func TestEphemeralEventsNeedNoReachableReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1)
-		edge := New(Options{Self: "edge", Dir: t.TempDir(), Peers: mutePeers{&directPeers{to: f.Broker}}})
+		edge := newNode(t, Options{Self: "edge", Peers: mutePeers{&directPeers{to: f.Broker}}})
 		defer edge.Close()
 		edge.SetCatalog(f.catalog.Load())
 		began := time.Now()

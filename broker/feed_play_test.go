@@ -120,24 +120,23 @@ func newPlay(t *testing.T, seed uint64) *play {
 	tail := []int{500, 5000, 0}[p.rand.IntN(3)]
 	for id := range 3 {
 		name := fmt.Sprint("n", id)
-		b := p.open(name, tail, nil)
+		b := p.open(name, tail, nil, c)
 		n := &playNode{play: p, id: id, broker: b}
 		for partition := range c.Partitions {
 			b.ensureReplica(uint16(partition))
 			b.OpenPartition(uint16(partition), playLog{n, partition})
 		}
-		b.SetCatalog(c)
 		p.nodes, p.link.nodes[name] = append(p.nodes, n), b
 		p.link.up[name], p.link.down[name] = context.WithCancel(context.Background())
 	}
-	p.edge = p.open("edge", tail, p.link)
-	p.edge.SetCatalog(c)
+	p.edge = p.open("edge", tail, p.link, c)
 	return p
 }
 
-func (p *play) open(name string, tail int, peers Peers) *Broker {
-	b := New(Options{Self: name, Dir: p.t.TempDir(), TailBytes: tail, Peers: peers, ScrubRate: -1})
-	return b
+func (p *play) open(name string, tail int, peers Peers, c *catalog.Catalog) *Broker {
+	f := newNode(p.t, Options{Self: name, TailBytes: tail, Peers: peers, ScrubRate: -1})
+	f.SetCatalog(c)
+	return f.Broker
 }
 
 func (p *play) close() {

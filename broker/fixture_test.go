@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/catalogtest"
 	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -58,8 +59,9 @@ func (l *memoryLog) Confirm(ctx context.Context) error {
 // fixture is a broker of one node with its logs.
 type fixture struct {
 	*Broker
-	t    testing.TB
-	logs []*memoryLog
+	t      testing.TB
+	logs   []*memoryLog
+	source *catalogtest.Source // nil: the broker has no view of the catalog
 }
 
 const testCluster = "c1"
@@ -71,18 +73,74 @@ func newFixture(t testing.TB, partitions int, policies ...protocol.Policy) *fixt
 
 func newFixtureWith(t testing.TB, o Options, partitions int, policies ...protocol.Policy) *fixture {
 	t.Helper()
-	o.Self, o.Dir = "self", t.TempDir()
-	b := New(o)
-	f := &fixture{Broker: b, t: t}
+	o.Self = "self"
+	return newNode(t, o).lead(partitions, policies...)
+}
+
+// openWithView returns a broker without partitions, which the caller closes. It follows a view of the catalog, as the
+// binary's does.
+func openWithView(t testing.TB, create func(Options) *Broker, o Options) *fixture {
+	source := catalogtest.New()
+	o.Catalog = source.View
+	f := &fixture{Broker: create(o), t: t, source: source}
+	source.Watch(f.Broker.SetCatalog) // newBroker does not
+	return f
+}
+
+// newNode returns a broker with a view of the catalog, and without partitions.
+func newNode(t testing.TB, o Options) *fixture {
+	o.Dir = t.TempDir()
+	f := openWithView(t, New, o)
+	t.Cleanup(f.Close)
+	return f
+}
+
+// newManualNode is newNode without housekeeping.
+func newManualNode(t testing.TB, o Options) *fixture {
+	o.Dir = t.TempDir()
+	f := openWithView(t, newBroker, o)
+	t.Cleanup(f.Close)
+	return f
+}
+
+// newNodeWithoutView is newManualNode without [Options.Catalog]. It logs no policies, so each replica removes events by
+// its own catalog. The binary never runs so, but the option is released.
+func newNodeWithoutView(t testing.TB, o Options) *fixture {
+	o.Dir = t.TempDir()
+	f := &fixture{Broker: newBroker(o), t: t}
+	t.Cleanup(f.Close)
+	return f
+}
+
+// lead makes a new node the only one of its cluster.
+func (f *fixture) lead(partitions int, policies ...protocol.Policy) *fixture {
 	c := &catalog.Catalog{ClusterID: testCluster, Policies: policies}
-	for id := range partitions {
-		c.Partitions = append(c.Partitions, []string{"self"})
-		log := &memoryLog{partition: b.ensureReplica(uint16(id))}
-		f.logs = append(f.logs, log)
-		b.OpenPartition(uint16(id), log)
+	for id := range uint16(partitions) {
+		c.Partitions = append(c.Partitions, []string{f.options.Self})
+		f.logs = append(f.logs, &memoryLog{partition: f.ensureReplica(id)})
+		f.OpenPartition(id, f.logs[id])
 	}
-	b.SetCatalog(c)
-	t.Cleanup(b.Close)
+	f.SetCatalog(c)
+	return f
+}
+
+// SetCatalog replaces the catalog in the node's view.
+func (f *fixture) SetCatalog(c *catalog.Catalog) {
+	if f.source == nil {
+		f.Broker.SetCatalog(c)
+		return
+	}
+	f.source.Set(c)
+}
+
+// logPolicies has each partition log the catalog's policies now, instead of ahead of its next entry.
+func (f *fixture) logPolicies() *fixture {
+	f.t.Helper()
+	for id := range f.logs {
+		if err := RetentionOf(f.Broker).beforeProposal(context.Background(), f.batcherOf(uint16(id))); err != nil {
+			f.t.Fatal(err)
+		}
+	}
 	return f
 }
 
@@ -290,17 +348,17 @@ func (w *directPeers) Stream(ctx context.Context, node string, method uint8, req
 func newEdge(t *testing.T, f *fixture) (*fixture, *directPeers) {
 	t.Helper()
 	w := &directPeers{to: f.Broker}
-	b := New(Options{Self: "edge", Dir: t.TempDir(), Peers: w})
-	b.SetCatalog(f.catalog.Load())
-	t.Cleanup(b.Close)
-	return &fixture{Broker: b, t: t, logs: f.logs}, w
+	edge := newNode(t, Options{Self: "edge", Peers: w})
+	edge.logs = f.logs
+	edge.SetCatalog(f.catalog.Load())
+	return edge, w
 }
 
 // without is a broker that lacks the replicas of some partitions, which the
 // fixture's has.
 func (f *fixture) without(missing ...uint16) *fixture {
 	f.t.Helper()
-	b := newBroker(Options{Self: "edge", Dir: f.t.TempDir(), Peers: &directPeers{to: f.Broker}}) // the other does the housekeeping
+	b := newManualNode(f.t, Options{Self: "edge", Peers: &directPeers{to: f.Broker}}) // the other does the housekeeping
 	for id, p := range f.partitions {
 		if !slices.Contains(missing, id) {
 			b.partitions[id] = p
@@ -312,7 +370,7 @@ func (f *fixture) without(missing ...uint16) *fixture {
 		b.mu.Lock()
 		b.partitions = nil // they are the other's
 		b.mu.Unlock()
-		b.Close()
 	})
-	return &fixture{Broker: b, t: f.t, logs: f.logs}
+	b.logs = f.logs
+	return b
 }

@@ -32,6 +32,7 @@ type pair struct {
 	saved    [2]saved     // each replica's last snapshot
 	clock    atomic.Int64 // nanoseconds since 1970; it never shows the same twice
 	policy   protocol.Policy
+	logged   bool // the policy is in the log, and the nodes have views of the catalog
 
 	topics  map[string]*modelTopic
 	ids     map[[2]string]command.Result // by topic and id
@@ -61,22 +62,26 @@ type modelReader struct {
 }
 
 func TestReplicasAgreeWithEachOtherAndWithAModel(t *testing.T) {
+	t.Run("logged policies", func(t *testing.T) { checkModel(t, true) })
+	t.Run("without a view", func(t *testing.T) { checkModel(t, false) })
+}
+
+func checkModel(t *testing.T, logged bool) {
 	root := t.TempDir()
 	rapid.Check(t, func(r *rapid.T) {
-		p := &pair{T: r, topics: map[string]*modelTopic{}, ids: map[[2]string]command.Result{}}
+		p := &pair{T: r, logged: logged, topics: map[string]*modelTopic{}, ids: map[[2]string]command.Result{}}
 		for i := range p.replicas {
 			dir, err := os.MkdirTemp(root, "")
 			if err != nil {
 				r.Fatal(err)
 			}
-			b := newBroker(Options{Self: "self", Dir: dir, TailBytes: 500, Now: p.now}) // without housekeeping: the model does it
-			b.OpenPartition(0, &memoryLog{partition: b.ensureReplica(0)})
-			p.replicas[i] = &fixture{Broker: b, t: t}
-			defer b.Close()
+			f := p.open(t, newBroker, Options{Self: "self", Dir: dir, TailBytes: 500, Now: p.now}) // without housekeeping: the model does it
+			f.OpenPartition(0, &memoryLog{partition: f.ensureReplica(0)})
+			p.replicas[i] = f
+			defer f.Close()
 		}
-		b := New(Options{Self: "edge", Dir: root, Peers: &directPeers{to: p.replicas[0].Broker}})
-		p.edge = &fixture{Broker: b, t: t}
-		defer b.Close()
+		p.edge = p.open(t, New, Options{Self: "edge", Dir: root, Peers: &directPeers{to: p.replicas[0].Broker}})
+		defer p.edge.Close()
 		p.setPolicy(0)
 		for _, selectors := range [][]string{{"a"}, {"a", "b.x"}, {"b.*"}, {"**"}, {"a", "**"}} {
 			exact := !slices.ContainsFunc(selectors, func(s string) bool { return s[len(s)-1] == '*' })
@@ -92,6 +97,14 @@ func TestReplicasAgreeWithEachOtherAndWithAModel(t *testing.T) {
 			}
 		}
 	})
+}
+
+// open returns a node that the caller closes.
+func (p *pair) open(t *testing.T, create func(Options) *Broker, o Options) *fixture {
+	if !p.logged {
+		return &fixture{Broker: create(o), t: t}
+	}
+	return openWithView(t, create, o)
 }
 
 func (p *pair) nodes() []*fixture { return []*fixture{p.replicas[0], p.replicas[1], p.edge} }
@@ -198,6 +211,10 @@ func (p *pair) setPolicy(events uint64) {
 	for _, f := range p.nodes() {
 		f.SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}, Policies: []protocol.Policy{p.policy}})
 	}
+	if p.logged {
+		sequence := p.replicas[0].ensureReplica(0).Policies().Sequence() + 1
+		p.apply((&command.PolicyChange{Sequence: sequence, Edits: []catalog.PolicyEdit{{Policy: p.policy}}}).Encode())
+	}
 }
 
 // trim lowers the limits of the policy. It never raises them: removals are not in the log, so after a crash old events
@@ -278,7 +295,13 @@ func (p *pair) crash(*rapid.T) {
 	if err := s.Restore(bytes.NewReader(last.state), ""); err != nil {
 		p.Fatal(err)
 	}
-	for i := last.entries; i < len(p.entries); i++ {
+	p.catchUp(replica)
+}
+
+// catchUp applies the entries that follow a replica's last snapshot, which it has just restored, and then retention.
+func (p *pair) catchUp(replica int) {
+	s := p.replicas[replica].ensureReplica(0)
+	for i := p.saved[replica].entries; i < len(p.entries); i++ {
 		s.Apply(uint64(i+1), p.entries[i])
 	}
 	s.Probe().Trim(p.now(), p.now())
@@ -296,7 +319,7 @@ func (p *pair) restart(r *rapid.T) {
 	if err := f.ensureReplica(0).Restore(state, ""); err != nil {
 		p.Fatal(err)
 	}
-	f.ensureReplica(0).Probe().Trim(p.now(), p.now())
+	p.catchUp(replica)
 }
 
 // copy restores one replica from the other's snapshot.
@@ -312,7 +335,7 @@ func (p *pair) copy(r *rapid.T) {
 	if err := errors.Join(os.MkdirAll(dir, 0o700), copyFiles(files, dir), to.Restore(state, dir)); err != nil {
 		p.Fatal(err)
 	}
-	to.Probe().Trim(p.now(), p.now())
+	p.catchUp(1 - from)
 }
 
 // compare checks the segments byte for byte, and the topics.

@@ -23,7 +23,7 @@ func TestALeaderIsReachedWhileItsReplicaMovesAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1)
 		defer f.Close()
-		edge := &fixture{t: t, Broker: New(Options{Self: "edge", Dir: t.TempDir(), Peers: followerPeers{&directPeers{to: f.Broker}}})}
+		edge := newNode(t, Options{Self: "edge", Peers: followerPeers{&directPeers{to: f.Broker}}})
 		defer edge.Close()
 		moved := *f.catalog.Load()
 		moved.Partitions = [][]string{{"unreachable", "follower"}}

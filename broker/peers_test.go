@@ -180,7 +180,7 @@ func TestATopicIsDescribedWhileOneOfItsReplicasIsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1)
 		f.publish("a", "1")
-		edge := New(Options{Self: "edge", Dir: t.TempDir(), Peers: frozenPeers{&directPeers{to: f.Broker}, "frozen"}})
+		edge := newNode(t, Options{Self: "edge", Peers: frozenPeers{&directPeers{to: f.Broker}, "frozen"}})
 		c := *f.catalog.Load()
 		c.Partitions = [][]string{{"frozen", "self"}}
 		edge.SetCatalog(&c)

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/protocol"
 )
@@ -19,16 +18,7 @@ const testInterval = 4 * time.Millisecond
 // pacedFixture is a broker with a commit interval. Time starts at a tick.
 func pacedFixture(t *testing.T, partitions int) *fixture {
 	t.Helper()
-	b := newBroker(Options{Self: "self", Dir: t.TempDir(), CommitInterval: testInterval})
-	f, c := &fixture{Broker: b, t: t}, &catalog.Catalog{ClusterID: testCluster}
-	for id := range uint16(partitions) {
-		c.Partitions = append(c.Partitions, []string{"self"})
-		f.logs = append(f.logs, &memoryLog{partition: b.ensureReplica(id)})
-		b.OpenPartition(id, f.logs[id])
-	}
-	b.SetCatalog(c)
-	t.Cleanup(b.Close)
-	return f
+	return newManualNode(t, Options{Self: "self", CommitInterval: testInterval}).lead(partitions).logPolicies()
 }
 
 // timedPublish submits an event. The channel gets the time until its response.
@@ -67,7 +57,7 @@ func TestLeadersProposeTogetherOncePerCommitInterval(t *testing.T) {
 		wg.Wait()
 		for id, log := range f.logs {
 			var last int64
-			for _, entry := range log.entries {
+			for _, entry := range log.entries[1:] { // the first has the policies
 				c, err := command.Decode(entry, nil)
 				if err != nil || c.Time%int64(testInterval) != 0 || c.Time == last {
 					t.Fatalf("partition %d: got an entry at %d after one at %d (%v), want one per tick", id, c.Time, last, err)

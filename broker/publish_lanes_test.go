@@ -36,10 +36,9 @@ func newLossyEdge(t *testing.T, version uint8) (storage, edge *fixture, peers *l
 	c.Nodes = map[string]catalog.Node{"self": {}, "edge": {}}
 	storage.SetCatalog(&c)
 	peers = &lossyPeers{directPeers: directPeers{to: storage.Broker}, arrives: true, meanwhile: func() {}}
-	b := New(Options{Self: "edge", Dir: t.TempDir(), Peers: peers, Protocol: func() uint8 { return version }})
-	b.SetCatalog(&c)
-	t.Cleanup(b.Close)
-	return storage, &fixture{Broker: b, t: t}, peers
+	edge = newNode(t, Options{Self: "edge", Peers: peers, Protocol: func() uint8 { return version }})
+	edge.SetCatalog(&c)
+	return storage, edge, peers
 }
 
 func TestABatchWithoutIDsIsStoredOnce(t *testing.T) {

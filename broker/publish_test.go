@@ -141,14 +141,14 @@ func (l fullLog) Propose(ctx context.Context, entry []byte) (any, error) {
 func (l fullLog) Writable() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.entries) > 0 {
+	if len(l.entries) > 1 { // the first has the policies
 		return protocol.DiskFull.Errorf("the disk is full, so nothing was stored")
 	}
 	return nil
 }
 
 func TestAnEventThatMayBeStoredIsNotCalledRefused(t *testing.T) {
-	f := newFixture(t, 1)
+	f := newFixture(t, 1).logPolicies()
 	f.OpenPartition(0, fullLog{f.logs[0]})
 	_, err := f.try(protocol.Publish{Event: protocol.Event{Topic: "a", ID: "1"}})
 	if protocol.CodeOf(err) != protocol.OutcomeUnknown || strings.Contains(err.Error(), "nothing was stored") {
@@ -177,7 +177,7 @@ func (l *stuckLog) Propose(ctx context.Context, entry []byte) (any, error) {
 
 func TestOnlySmallEntriesWaitForTheOneBeforeThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t, 1)
+		f := newFixture(t, 1).logPolicies()
 		log := &stuckLog{memoryLog: f.logs[0]}
 		f.OpenPartition(0, log)
 		b := f.batcherOf(0)

@@ -19,18 +19,15 @@ import (
 )
 
 // replicas returns two brokers that apply the same entries and can call each other.
-func replicas(t *testing.T, o Options) [2]*fixture {
+// Each has logged its policies.
+func replicas(t *testing.T, o Options, policies ...protocol.Policy) [2]*fixture {
 	var pair [2]*fixture
 	var wires [2]*directPeers
 	for i := range pair {
-		o.Self, o.Dir, wires[i] = fmt.Sprint("n", i), t.TempDir(), &directPeers{}
-		o.Peers = wires[i]
-		b := New(o)
-		log := &memoryLog{partition: b.ensureReplica(0)}
-		b.OpenPartition(0, log)
-		b.SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"n0", "n1"}}})
-		pair[i] = &fixture{Broker: b, t: t, logs: []*memoryLog{log}}
-		t.Cleanup(b.Close)
+		wires[i] = &directPeers{}
+		o.Self, o.Peers = fmt.Sprint("n", i), wires[i]
+		pair[i] = newNode(t, o).lead(1, policies...).logPolicies()
+		pair[i].SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"n0", "n1"}}, Policies: policies})
 	}
 	wires[0].to, wires[1].to = pair[1].Broker, pair[0].Broker
 	return pair
@@ -56,10 +53,10 @@ func (f *fixture) fill(n int) {
 	}
 }
 
-// follow applies the first n entries of the other replica's log.
+// follow applies the next n entries of the other replica's log.
 func (f *fixture) follow(leader *fixture, n int) {
 	f.t.Helper()
-	for _, entry := range leader.logs[0].entries[:n] {
+	for _, entry := range leader.logs[0].entries[len(f.logs[0].entries):][:n] {
 		f.propose(entry)
 	}
 }
@@ -88,6 +85,7 @@ func (f *fixture) keepOne() {
 	c := *f.catalog.Load()
 	c.Policies = []protocol.Policy{{Pattern: "b.*", MaxEvents: 1}}
 	f.SetCatalog(&c)
+	f.logPolicies()
 }
 
 // cutSegment begins a new segment. The events of the last one are then read from its file.

@@ -51,8 +51,14 @@ func TestQuietSubscribersSkipOtherEvents(t *testing.T) {
 }
 
 func TestExpiredTopicsArePackedAndThenForgotten(t *testing.T) {
-	const n, plainState = 4 * topics.MaxTombstones, 2
-	f := newSteppedFixture(t, shortJobs)
+	const plainState, stateWithPolicies = 2, 3
+	t.Run("logged policies", func(t *testing.T) { packAndForget(t, newSteppedFixture(t, shortJobs), stateWithPolicies) })
+	t.Run("without a view", func(t *testing.T) { packAndForget(t, steppedOn(newNodeWithoutView, t, shortJobs), plainState) })
+}
+
+// packAndForget expires many topics. mixedState is the version of the snapshots that a mixed cluster has to write.
+func packAndForget(t *testing.T, f *steppedFixture, mixedState byte) {
+	const n = 4 * topics.MaxTombstones
 	unrelated := [][]string{{"inbox.ann"}, {"inbox.ann", "inbox.bob"}, {"inbox.*"}, {"job.*.log"}}
 	cursors := map[string]string{}
 	for _, selectors := range append(unrelated, []string{"job.*"}, []string{"job.500", "inbox.ann"}) {
@@ -83,8 +89,8 @@ func TestExpiredTopicsArePackedAndThenForgotten(t *testing.T) {
 	mixed := snapOf(t, f.p)
 	f.options.Applications = nil
 	f.p.Tend(f.now)
-	if err := f.p.Restore(snapOf(t, f.p), ""); err != nil || mixed.Bytes()[0] != plainState {
-		t.Fatalf("got %v and version %d in a mixed cluster, want version %d", err, mixed.Bytes()[0], plainState)
+	if err := f.p.Restore(snapOf(t, f.p), ""); err != nil || mixed.Bytes()[0] != mixedState {
+		t.Fatalf("got %v and version %d in a mixed cluster, want version %d", err, mixed.Bytes()[0], mixedState)
 	}
 	for _, selectors := range unrelated {
 		f.wantAtOnce(resume(selectors...))
@@ -173,8 +179,8 @@ func TestADeletionIsAGapAfterManyLaterDeletions(t *testing.T) {
 }
 
 func (f *steppedFixture) logPolicy(policy protocol.Policy) {
-	c := command.PolicyChange{Sequence: f.p.Policies().Sequence() + 1, Edits: []catalog.PolicyEdit{{Policy: policy}}}
-	f.p.Apply(0, c.Encode())
+	f.check(f.source.Apply(catalog.PutPolicy{Policy: policy}))
+	f.logPolicies()
 }
 
 func TestANarrowPolicyChangeVisitsOnlyItsTopics(t *testing.T) {

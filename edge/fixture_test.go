@@ -16,6 +16,7 @@ import (
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/edge/api"
+	"github.com/pushd/pushd/edge/internal/edgetest"
 	"github.com/pushd/pushd/edge/internal/fanout"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -99,13 +100,13 @@ func newSiteWith(t testing.TB, serve func(testing.TB, *Server) *site, change ...
 
 func newSiteWithTail(t testing.TB, tailBytes int, serve func(testing.TB, *Server) *site, change ...func(*Options)) *site {
 	t.Helper()
-	b := broker.New(broker.Options{Self: "self", Dir: t.TempDir(), TailBytes: tailBytes})
-	c := &catalog.Catalog{ClusterID: "c1", Policies: []protocol.Policy{{Pattern: "few.**", MaxEvents: 2}}}
+	c := edgetest.NewCatalog(t)
+	c.Create("self", 4)
+	c.Apply(catalog.PutPolicy{Policy: protocol.Policy{Pattern: "few.**", MaxEvents: 2}})
+	b := broker.New(broker.Options{Self: "self", Dir: t.TempDir(), TailBytes: tailBytes, Catalog: c.View})
 	for id := range 4 {
-		c.Partitions = append(c.Partitions, []string{"self"})
 		b.OpenPartition(uint16(id), &memoryLog{partition: b.Partition(uint16(id))})
 	}
-	b.SetCatalog(c)
 	o := Options{Broker: b, Presence: presenceOff{}, Limits: Limits{EventBytes: 64 << 10}, noEpoll: noEpoll}
 	for _, f := range change {
 		f(&o)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
-	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/edge/auth"
+	"github.com/pushd/pushd/edge/internal/edgetest"
 	"github.com/pushd/pushd/edge/internal/sse"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -225,12 +225,13 @@ func (peersDown) Stream(context.Context, string, uint8, []byte, func([]byte) err
 }
 
 func TestAReaderOfNewEventsMayComeBackToANodeThatHasJustJoined(t *testing.T) {
-	b := broker.New(broker.Options{Self: "self", Peers: peersDown{}})
+	c := edgetest.NewCatalog(t)
+	b := broker.New(broker.Options{Self: "self", Peers: peersDown{}, Catalog: c.View})
 	t.Cleanup(b.Close)
 	s := serve(t, newServer(Options{Broker: b, Auth: openTestAuth(t, auth.Options{}, testSecret, ""), noEpoll: noEpoll}, subscribeTo(b)))
 	reader := bearer(token(t, ann(map[string][]string{"a": {"sub"}})))
 	st := s.stream("/v1/events?topic=a", reader...)
-	b.SetCatalog(&catalog.Catalog{ClusterID: "c1", Partitions: [][]string{{"other"}}}) // which does not answer
+	c.Create("other", 1) // which does not answer
 	s.stream("/v1/events?topic=a", append(reader, "Last-Event-ID", st.first())...)
 }
 

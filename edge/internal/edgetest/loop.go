@@ -1,5 +1,5 @@
 // Package edgetest has the fakes that the tests of the edge's layers share: an event loop
-// that a test runs turn by turn, its sockets, and a log in memory.
+// that a test runs turn by turn, its sockets, a log in memory, and a catalog for a real broker.
 package edgetest
 
 import (

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 
 	"github.com/pushd/pushd/broker"
-	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/edge/internal/edgetest"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/protocol"
@@ -58,10 +57,11 @@ func (r hookedReader) Pull(limit int) (broker.Batch, error) {
 func withBroker(t *testing.T, test func(*diskRig, *subscriber)) {
 	for _, terms := range []Terms{{}, {OnGapError: true}} {
 		synctest.Test(t, func(t *testing.T) {
-			b := broker.New(broker.Options{Self: "self", Dir: t.TempDir(), TailBytes: 256 << 10})
+			c := edgetest.NewCatalog(t)
+			c.Create("self", 1)
+			b := broker.New(broker.Options{Self: "self", Dir: t.TempDir(), TailBytes: 256 << 10, Catalog: c.View})
 			defer b.Close()
 			b.OpenPartition(0, &instantLog{partition: b.Partition(0)})
-			b.SetCatalog(&catalog.Catalog{ClusterID: "c1", Partitions: [][]string{{"self"}}})
 			h := &diskRig{rig: newRig(t), broker: b, cached: func(really bool) bool { return really }, pulled: func(broker.Batch) {}}
 			h.fanout.source = func(list []protocol.Selector, start wire.Start, o broker.SubscribeOptions) (Reader, error) {
 				r, err := b.Subscribe(list, start, o)

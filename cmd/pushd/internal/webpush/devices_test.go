@@ -33,12 +33,23 @@ func (*soleLog) Established(context.Context) error { return nil }
 func (*soleLog) Current() bool                     { return true }
 func (*soleLog) Writable() error                   { return nil }
 
+// soleCatalog is the log of a catalog that never changes.
+type soleCatalog struct{ catalog.Log }
+
+func (soleCatalog) Applied() uint64                                            { return 1 }
+func (soleCatalog) LeaderIndex(context.Context, catalog.Proof) (uint64, error) { return 1, nil }
+
 // overtakenChange adds the device "slow" to a list of one, while other requests come between its read and its write.
 func overtakenChange(t *testing.T, others func(s deviceStore, register func(id string))) (ids []string) {
-	b := broker.New(broker.Options{Self: "self", Dir: t.TempDir()})
+	machine := catalog.NewStateMachine()
+	machine.Apply(1, catalog.CreateCluster{ClusterID: "c", Partitions: 1, Node: catalog.PutNode{ID: "self"}}.Encode())
+	view := catalog.NewView(machine, soleCatalog{})
+	if err := view.Confirm(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	b := broker.New(broker.Options{Self: "self", Dir: t.TempDir(), Catalog: view})
 	t.Cleanup(b.Close)
 	b.OpenPartition(0, &soleLog{partition: b.Partition(0)})
-	b.SetCatalog(&catalog.Catalog{ClusterID: "c", Partitions: [][]string{{"self"}}})
 	s := deviceStore{b}
 	register := func(id string) {
 		if _, _, err := s.register(t.Context(), "ann", device{Device: protocol.Device{ID: id, Created: time.Unix(1, 0).UTC()}}); err != nil {
