@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/broker/internal/space"
 )
 
@@ -110,4 +111,4 @@ func (b *Broker) proposeOptional(id uint16, entry []byte) bool {
 }
 
 // Pause waits. It returns false if ctx has ended.
-func Pause(ctx context.Context, d time.Duration) bool { return replica.Pause(ctx, d) }
+func Pause(ctx context.Context, d time.Duration) bool { return sleep.For(ctx, d) }

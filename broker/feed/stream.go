@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/pushd/pushd/broker/internal/sleep"
 )
 
 // errBadFrame says that a frame can't be decoded, or does not fit the request.
@@ -45,7 +47,7 @@ func (f *Feed) keepStream(ctx context.Context) {
 				f.disconnect()
 			}
 		}
-		pause(ctx, wait)
+		sleep.For(ctx, wait)
 	}
 }
 
@@ -56,16 +58,9 @@ func (f *Feed) waitOutOutage(ctx context.Context) (waited bool) {
 	defer cancel()
 	for wait := retryPause; f.set.Readable != nil && ctx.Err() == nil && !f.set.Readable(ctx, f.partition); wait = min(2*wait, Beat) {
 		waited = true
-		pause(ctx, wait)
+		sleep.For(ctx, wait)
 	}
 	return waited
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 // tryReplicas streams from one replica after the other until one has sent something. The leader comes first. Nodes that

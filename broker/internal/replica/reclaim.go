@@ -10,6 +10,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/broker/segment"
 )
 
@@ -80,7 +81,7 @@ func (r *Reclaimer) Turn(ctx context.Context, log Disk) (more bool) {
 	r.log, r.divided = log, 0
 	if more = r.turn(began); r.divided > 0 && began.Sub(r.tightAt) >= pressureKeep {
 		took := time.Since(began)
-		Pause(ctx, max(took, time.Duration(r.divided)*time.Second/time.Duration(r.rate)-took))
+		sleep.For(ctx, max(took, time.Duration(r.divided)*time.Second/time.Duration(r.rate)-took))
 	}
 	return more
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/broker/segment"
 )
 
@@ -17,7 +18,7 @@ func (r *Repairs) Scrub(replicas func() []*Replica, rate int) {
 			read += r.ScrubReplica(p, rate)
 		}
 		if read < rate { // a few small segments would otherwise be read thousands of times per second
-			Pause(r.Running, scrubPause)
+			sleep.For(r.Running, scrubPause)
 		}
 	}
 }
@@ -64,7 +65,7 @@ func (r *Repairs) scrubSegment(p *Replica, s *segment.Segment, rate int) (read i
 			}
 		}
 		read += bytes
-		Pause(r.Running, time.Duration(bytes)*time.Second/time.Duration(rate))
+		sleep.For(r.Running, time.Duration(bytes)*time.Second/time.Duration(rate))
 	}
 }
 

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
@@ -121,19 +120,4 @@ func (p *Replica) AreDeleted(selectors []protocol.Selector) bool {
 		t := p.topics.Find(s.String())
 		return t == nil || t.Deleted() == 0
 	})
-}
-
-// Pause waits. It returns false if ctx has ended.
-func Pause(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/internal/leap"
-	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -80,7 +80,7 @@ func (h *Hub) askLeaders(ctx context.Context, ahead []wire.PartitionCursor) verd
 func (h *Hub) judgePositions(ahead []wire.PartitionCursor, timeout time.Duration) verdict {
 	ctx, cancel := context.WithTimeout(h.node.Running, timeout)
 	defer cancel()
-	for again := true; again; again = replica.Pause(ctx, remoteRetry) {
+	for again := true; again; again = sleep.For(ctx, remoteRetry) {
 		if judged := h.askLeaders(ctx, ahead); judged != undecided {
 			return judged
 		}
@@ -104,7 +104,7 @@ func (h *Hub) judgeRouting(known int) verdict {
 	ctx, cancel := context.WithTimeout(h.node.Running, settleTimeout)
 	defer cancel()
 	isUnchanged := func() bool { return len(h.node.View.Current().Partitions) <= known }
-	for i := 1; isUnchanged() && replica.Pause(ctx, routingPause); i++ {
+	for i := 1; isUnchanged() && sleep.For(ctx, routingPause); i++ {
 		if i == int(settleTimeout/routingPause/2) && h.node.View.Confirm(ctx) == nil && isUnchanged() {
 			return cursorLost
 		}

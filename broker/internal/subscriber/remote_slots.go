@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -38,9 +38,9 @@ func (s *readSlots) read(ctx context.Context, h *Hub, q *remoteQuery, isRetry bo
 		release()
 	case concernsOneQuery(err):
 		release()
-		replica.Pause(ctx, remoteRetry)
+		sleep.For(ctx, remoteRetry)
 	default: // the slots limit the rate of retries, whatever the number of subscribers
-		replica.Pause(ctx, remoteRetry)
+		sleep.For(ctx, remoteRetry)
 		release()
 	}
 	return response, err

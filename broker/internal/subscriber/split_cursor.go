@@ -8,6 +8,7 @@ import (
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/feed"
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -128,7 +129,7 @@ func (r *readState) isBlocked() bool {
 func awaitRouting(ctx context.Context, s *Subscription) {
 	for range settleTimeout / routingPause {
 		blocked := s.lock().isBlocked()
-		if s.unlock(); !blocked || !replica.Pause(ctx, routingPause) {
+		if s.unlock(); !blocked || !sleep.For(ctx, routingPause) {
 			return
 		}
 	}

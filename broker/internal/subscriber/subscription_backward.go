@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/internode"
 	"github.com/pushd/pushd/protocol/wire"
@@ -130,7 +131,7 @@ func (r *backwardRead) readRange(ctx context.Context, from uint64) (items []Item
 		if err != nil || len(got.Items) == 0 && got.UpToDate {
 			return items, err
 		}
-		if len(got.Items) == 0 && !replica.Pause(ctx, remoteRetry) {
+		if len(got.Items) == 0 && !sleep.For(ctx, remoteRetry) {
 			return nil, protocol.NoLeader.Errorf("no replica of topic %s has responded in time; retry", r.topic.Topic)
 		}
 		for _, item := range got.Items {

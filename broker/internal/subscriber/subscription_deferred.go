@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -43,7 +43,7 @@ func (r *readState) deferStart(stale *catalog.Catalog, cause error) bool {
 // the end of the log, so it fails with a temporary error. The client gets its gap when it resumes.
 func (s *Subscription) recheck(ahead []wire.PartitionCursor) {
 	running, judged := s.hub.node.Running, undecided
-	for judged == undecided && replica.Pause(running, recheckPause) && !s.isClosed() {
+	for judged == undecided && sleep.For(running, recheckPause) && !s.isClosed() {
 		judged = s.hub.askLeaders(running, ahead)
 	}
 	if judged == cursorLost {

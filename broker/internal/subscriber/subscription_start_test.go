@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/broker/leaders"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -47,7 +48,7 @@ func newFollower(t *testing.T) *follower {
 	}
 	f.node.Read = func(ctx context.Context, _ uint16, request []byte) (Response, error) {
 		response, err := f.remote.Load().ServeRead(ctx, request)
-		if replica.Pause(ctx, roundTrip); err != nil {
+		if sleep.For(ctx, roundTrip); err != nil {
 			return Response{}, err
 		}
 		return DecodeResponse(response)
