@@ -7,11 +7,10 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// caller is the client on whose behalf a call runs. The zero value may do everything with webhooks.
+// caller is the client on whose behalf a call runs. The zero value may do everything.
 type caller struct {
-	consumers bool // it finds consumers, and no webhooks
-	owner     string
-	mayAct    func(current *protocol.WebhookSpec) error
+	owner  string
+	mayAct func(current *protocol.WebhookSpec) error
 }
 
 type callerKey struct{}
@@ -25,14 +24,7 @@ func (Registry) Guard(ctx context.Context, owner string, mayAct func(current *pr
 
 // withoutCaller returns a context that completes an action which has begun, whatever has become of its client.
 func withoutCaller(ctx context.Context) context.Context {
-	return context.WithValue(context.WithoutCancel(ctx), callerKey{}, caller{consumers: callerOf(ctx).consumers})
-}
-
-// withConsumers returns a context in which the operations of webhooks find consumers instead.
-func withConsumers(ctx context.Context) context.Context {
-	c := callerOf(ctx)
-	c.consumers = true
-	return context.WithValue(ctx, callerKey{}, c)
+	return context.WithValue(context.WithoutCancel(ctx), callerKey{}, caller{})
 }
 
 func callerOf(ctx context.Context) caller {
@@ -41,7 +33,7 @@ func callerOf(ctx context.Context) caller {
 }
 
 func (c caller) sees(w *catalog.Webhook) bool {
-	return c.consumers == (w.Pull != nil) && (c.owner == "" || c.owner == w.Spec.Owner)
+	return c.owner == "" || c.owner == w.Spec.Owner
 }
 
 func (c caller) check(w *catalog.Webhook) error {
@@ -49,13 +41,4 @@ func (c caller) check(w *catalog.Webhook) error {
 		return nil
 	}
 	return c.mayAct(&w.Spec)
-}
-
-// findToAct is find for a step that acts.
-func (d *Dispatcher) findToAct(ctx context.Context, id string) (*catalog.Webhook, error) {
-	w, err := d.find(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	return w, callerOf(ctx).check(w)
 }

@@ -18,7 +18,7 @@ type Registry struct{ *Dispatcher }
 // Lookup returns a webhook's settings, which the caller must not modify, and whether its endpoint is verified. If owner
 // is set, a webhook of anyone else gets the same error as one that does not exist.
 func (r Registry) Lookup(ctx context.Context, id, owner string) (spec protocol.WebhookSpec, verified bool, err error) {
-	w, err := r.find(ctx, id)
+	w, err := r.find(ctx, webhookRef(id))
 	if err != nil {
 		return spec, false, err
 	}
