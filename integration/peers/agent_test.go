@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/internal/ports"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -38,13 +39,13 @@ func startAgent(b *testing.B, binary string, o agentOptions) *agent {
 	if o.dataDir == "" {
 		o.dataDir = b.TempDir()
 	}
-	a := &agent{agentOptions: o, addr: freeAddr(b), gossip: freeAddr(b), health: freeAddr(b)}
+	a := &agent{agentOptions: o, addr: ports.TempAddr(b), gossip: ports.TempAddr(b), health: ports.TempAddr(b)}
 	args := append(append([]string{}, o.wrapper...), binary, "agent")
 	if o.join != "" {
 		args = append(args, "join", o.join)
 	}
 	args = append(args, "--node-name", o.name, "--data-dir", o.dataDir,
-		"--client-addr", a.addr, "--peer-addr", freeAddr(b), "--gossip-addr", a.gossip, "--health-addr", a.health)
+		"--client-addr", a.addr, "--peer-addr", ports.TempAddr(b), "--gossip-addr", a.gossip, "--health-addr", a.health)
 	if s := o.secure; s != nil {
 		args = append(args, "--tls-cert-file", s.cert, "--tls-key-file", s.key, "--auth-hs256-key-file", s.secretFile)
 	}

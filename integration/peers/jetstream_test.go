@@ -14,6 +14,8 @@ import (
 	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushd/pushd/integration/internal/ports"
 )
 
 // jetStreamVariable holds a jetStreamNode for a process that is to be one.
@@ -84,7 +86,7 @@ func startJetStream(b *testing.B, name string, always bool) *system {
 	nodes := make([]jetStreamNode, 3)
 	var routes []string
 	for i := range nodes {
-		nodes[i] = jetStreamNode{Name: fmt.Sprint("n", i+1), Dir: b.TempDir(), Client: freeAddr(b), Cluster: freeAddr(b), SyncAlways: always}
+		nodes[i] = jetStreamNode{Name: fmt.Sprint("n", i+1), Dir: b.TempDir(), Client: ports.TempAddr(b), Cluster: ports.TempAddr(b), SyncAlways: always}
 		routes = append(routes, nodes[i].Cluster)
 	}
 	s := &system{name: name, routes: routes}

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/pushd/pushd/integration/internal/ports"
 )
 
 // pushdBinary is the pushd that is measured: PUSHD_BINARY, or built from this checkout.
@@ -34,6 +36,10 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
+	}
+	if err := ports.Open(ports.SharedDir(os.TempDir())); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
 	if pushdBinary = os.Getenv("PUSHD_BINARY"); pushdBinary != "" {
 		os.Exit(runAwake(m))

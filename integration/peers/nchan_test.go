@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pushd/pushd/integration/internal/ports"
 )
 
 // nginxVariable and nchanVariable say where Nchan's two parts are, if not where
@@ -62,7 +64,7 @@ http {
 // nchanModule is one nginx with Nchan.
 func nchanModule(nginx, module string) peer {
 	return peer{name: "Nchan", start: func(b *testing.B) *server {
-		dir, addr := b.TempDir(), freeAddr(b)
+		dir, addr := b.TempDir(), ports.TempAddr(b)
 		config := filepath.Join(dir, "nginx.conf")
 		text := fmt.Sprintf(nchanConfig, module, fileLimit(b)-100, dir, addr, backlog)
 		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {

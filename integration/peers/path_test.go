@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushd/pushd/integration/internal/ports"
 )
 
 const (
@@ -95,7 +97,7 @@ func startJetStreamPath(b *testing.B, name string, always bool) edgePath {
 	s := startJetStream(b, name, always)
 	var edges [2]jetStreamNode
 	for i := range edges {
-		edges[i] = jetStreamNode{Name: fmt.Sprint("e", i+1), Client: freeAddr(b), Cluster: freeAddr(b), WebSockets: freeAddr(b), Routes: s.routes}
+		edges[i] = jetStreamNode{Name: fmt.Sprint("e", i+1), Client: ports.TempAddr(b), Cluster: ports.TempAddr(b), WebSockets: ports.TempAddr(b), Routes: s.routes}
 		s.processes = append(s.processes, edges[i].start(b))
 		js := connectJetStream(b, edges[i].Client)
 		for p := range partitions {

@@ -2,12 +2,9 @@ package peers
 
 import (
 	"bytes"
-	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -86,30 +83,4 @@ func wait(b *testing.B, what string, ask func() error) {
 		}
 		<-tick.C
 	}
-}
-
-// portsTried makes freeAddr take ports in turn. It could otherwise return one again before its process listens on it.
-var portsTried atomic.Int64
-
-// freeAddr is a loopback address that nobody listens on just now, below the
-// ports that the kernel gives to outgoing connections.
-func freeAddr(b *testing.B) string {
-	b.Helper()
-	const lowest, ports = 10_000, 20_000
-	for range 1000 {
-		addr := fmt.Sprint("127.0.0.1:", lowest+(int64(os.Getpid())+portsTried.Add(1))%ports)
-		stream, err := net.Listen("tcp", addr)
-		if err != nil {
-			continue
-		}
-		_ = stream.Close()
-		packets, err := net.ListenPacket("udp", addr)
-		if err != nil {
-			continue
-		}
-		_ = packets.Close()
-		return addr
-	}
-	b.Fatal("no free port found")
-	return ""
 }

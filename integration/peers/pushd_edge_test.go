@@ -5,16 +5,18 @@ import (
 	"net/url"
 	"slices"
 	"testing"
+
+	"github.com/pushd/pushd/integration/internal/ports"
 )
 
 // node is a pushd as anybody would run it: one node, every event stored and
 // synced before its readers get it. more are additional flags.
 func (v build) node(more ...string) peer {
 	return peer{name: v.name(), start: func(b *testing.B) *server {
-		addr := freeAddr(b)
+		addr := ports.TempAddr(b)
 		args := []string{
 			"agent", "--node-name", "n1", "--data-dir", b.TempDir(), "--log-level", "error",
-			"--client-addr", addr, "--peer-addr", freeAddr(b), "--gossip-addr", freeAddr(b),
+			"--client-addr", addr, "--peer-addr", ports.TempAddr(b), "--gossip-addr", ports.TempAddr(b),
 		}
 		p := startPinned(b, nil, v.binary, append(args, more...)...)
 		scheme := "http://"

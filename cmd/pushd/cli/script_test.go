@@ -3,16 +3,16 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"os/signal"
 	"strconv"
-	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/testports"
 )
 
 // TestMain lets scripts run this test binary as pushd.
@@ -68,27 +68,10 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// These offsets select the ports 20,000 to 29,999. The tests of integration, which run meanwhile, use lower ones.
-const firstOffset, lastOffset = 20_000 - 7340, 29_950 - 7340
+var testPorts = testports.ForCLI()
 
-var offsetsIssued atomic.Int32
-
-// nextOffset never repeats, because a parallel script may not have bound its ports yet.
-func nextOffset() int { return firstOffset + os.Getpid()%500 + 37*int(offsetsIssued.Add(1)) }
-
-// freeOffset is a --port-offset with which the ports of three nodes are free.
-// They lie below those that the system gives to outgoing connections.
+// freeOffset returns a --port-offset with which the ports of three nodes are free.
 func freeOffset() (int, error) {
-search:
-	for offset := nextOffset(); offset < lastOffset; offset = nextOffset() {
-		for _, port := range []int{0, 1, 2, 10, 11, 12, 20, 21, 22} {
-			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 7340+offset+port))
-			if err != nil {
-				continue search
-			}
-			_ = l.Close()
-		}
-		return offset, nil
-	}
-	return 0, errors.New("no ports are free")
+	first, err := testPorts.Take()
+	return first - 7340, err
 }

@@ -7,17 +7,16 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/testports"
 	"github.com/pushd/pushd/integration/witness"
 	"github.com/pushd/pushd/protocol"
 )
@@ -175,17 +174,12 @@ func TestProcessesIgnoreOneSlowClockAfterAStopOfAll(t *testing.T) {
 	}
 }
 
-// reservePort returns a free address below the kernel's ephemeral ports, so that no connection takes it while its node is down.
-func reservePort(t *testing.T) string {
-	for range 1000 {
-		addr := fmt.Sprint("127.0.0.1:", 30_000+(os.Getpid()*16+int(reservedPorts.Add(1)))%2_700)
-		if l, err := net.Listen("tcp", addr); err == nil {
-			_ = l.Close()
-			return addr
-		}
-	}
-	t.Fatal("no free port")
-	return ""
-}
+var testPorts = testports.ForNode()
 
-var reservedPorts atomic.Int32
+func reservePort(t *testing.T) string {
+	port, err := testPorts.Take()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return localPort(port)
+}

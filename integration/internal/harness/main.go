@@ -5,11 +5,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/pushd/pushd/integration/internal/ports"
 )
 
 // parallelTests does not depend on the number of cores: clusters wait more than they compute, and all share one disk.
@@ -48,22 +49,12 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	shared := sharedDir(dir)
-	if err := errors.Join(openPortLocks(shared), provideBinary(shared, dir)); err != nil {
+	shared := ports.SharedDir(dir)
+	if err := errors.Join(ports.Open(shared), provideBinary(shared, dir)); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return m.Run()
-}
-
-// sharedDir returns the directory through which concurrent suites cooperate, or fallback if the user has no cache.
-func sharedDir(fallback string) string {
-	cache, err := os.UserCacheDir()
-	dir := filepath.Join(cache, "pushd-test")
-	if err != nil || os.MkdirAll(dir, 0o755) != nil {
-		return fallback
-	}
-	return dir
 }
 
 // smokeTests holds the names of the tests that have called Smoke.

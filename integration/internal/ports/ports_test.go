@@ -1,8 +1,9 @@
-package harness
+package ports
 
 import (
 	"log"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"testing"
@@ -10,7 +11,7 @@ import (
 
 // These tests share the port locks with the suites that run meanwhile, but need no binary.
 func TestMain(m *testing.M) {
-	if err := openPortLocks(sharedDir(os.TempDir())); err != nil {
+	if err := Open(SharedDir(os.TempDir())); err != nil {
 		log.Fatal(err)
 	}
 	m.Run()
@@ -83,4 +84,16 @@ func TestProbingLeavesAPortFreeWhileProcessesStart(t *testing.T) {
 		}
 	}
 	t.Error("the port is in use after a probe")
+}
+
+func TestATemporaryAddressIsReservedUntilItsTestEnds(t *testing.T) {
+	var port int
+	t.Run("", func(t *testing.T) {
+		if port = int(netip.MustParseAddrPort(TempAddr(t)).Port()); takePort(port) {
+			t.Errorf("another test can take port %d", port)
+		}
+	})
+	if _, held := takenPorts.Load(port); held {
+		t.Errorf("port %d is still reserved", port)
+	}
 }
