@@ -39,13 +39,21 @@ type consumersAPI struct {
 	Consumers
 	mayRead func(who *auth.Principal, topics []string, after string) error
 	admit   AdmitPull
+
+	// These extend Consumers, as those of [webhooksAPI] extend Webhooks.
+	inspector   inspectableConsumers
+	attributing attributingConsumers
+	eraser      eraser
 }
 
 // ConsumerRoutes returns the routes of consumers, which respond with 404 if consumers is nil. mayRead is as in
 // [WebhookRoutes].
 func ConsumerRoutes(consumers Consumers, mayRead func(who *auth.Principal, topics []string, after string) error, admit AdmitPull) []Route {
 	const one = "/v1/consumers/{name}"
-	a := consumersAPI{consumers, mayRead, admit}
+	a := consumersAPI{Consumers: consumers, mayRead: mayRead, admit: admit}
+	a.inspector, _ = consumers.(inspectableConsumers)
+	a.attributing, _ = consumers.(attributingConsumers)
+	a.eraser, _ = consumers.(eraser)
 	list := []Route{
 		{Path: "/v1/consumers", Methods: On(http.MethodGet, a.list), Options: Takes(http.MethodGet, "after", "limit")},
 		{
@@ -222,7 +230,7 @@ func (a consumersAPI) eraseDeadLetters(w http.ResponseWriter, r *http.Request) e
 	if err != nil {
 		return err
 	}
-	return WriteDone(w, erase(ctx, a.Consumers, r.PathValue("name")))
+	return WriteDone(w, erase(ctx, a.eraser, r.PathValue("name")))
 }
 
 func (a consumersAPI) redeliver(w http.ResponseWriter, r *http.Request) error {

@@ -15,19 +15,18 @@ type inspectableConsumers interface {
 	Patch(ctx context.Context, name string, p protocol.ConsumerPatch) (protocol.Consumer, error)
 }
 
-// inspectable adapts a handler that needs the optional methods.
-func (a consumersAPI) inspectable(next func(inspectableConsumers, http.ResponseWriter, *http.Request) error) Handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		c, ok := a.Consumers.(inspectableConsumers)
-		if !ok {
+// inspectable returns a handler that needs the optional methods, or one that refuses if they are missing.
+func (a consumersAPI) inspectable(next Handler) Handler {
+	if a.inspector == nil {
+		return func(http.ResponseWriter, *http.Request) error {
 			return errUnsupported("inspecting and changing consumers")
 		}
-		return next(c, w, r)
 	}
+	return next
 }
 
 // listEvents serves GET /v1/consumers/{name}/events?state=&limit=.
-func (a consumersAPI) listEvents(c inspectableConsumers, w http.ResponseWriter, r *http.Request) error {
+func (a consumersAPI) listEvents(w http.ResponseWriter, r *http.Request) error {
 	q, limit, err := ParsePage(r)
 	if err != nil {
 		return err
@@ -36,13 +35,13 @@ func (a consumersAPI) listEvents(c inspectableConsumers, w http.ResponseWriter, 
 	if err != nil {
 		return err
 	}
-	list, err := c.Events(ctx, r.PathValue("name"), q.Get("state"), limit)
+	list, err := a.inspector.Events(ctx, r.PathValue("name"), q.Get("state"), limit)
 	return WriteAnswer(w, list, err)
 }
 
 // retryEvents serves POST /v1/consumers/{name}/retry. An empty field is refused, because it would select more events
 // than the client meant.
-func (a consumersAPI) retryEvents(c inspectableConsumers, w http.ResponseWriter, r *http.Request) error {
+func (a consumersAPI) retryEvents(w http.ResponseWriter, r *http.Request) error {
 	var body struct {
 		Topic  *string `json:"topic"`
 		Offset *uint64 `json:"offset"`
@@ -65,13 +64,13 @@ func (a consumersAPI) retryEvents(c inspectableConsumers, w http.ResponseWriter,
 	if err != nil {
 		return err
 	}
-	done, err := c.Retry(ctx, r.PathValue("name"), q)
+	done, err := a.inspector.Retry(ctx, r.PathValue("name"), q)
 	return WriteAnswer(w, done, err)
 }
 
 // patch serves PATCH /v1/consumers/{name}. The consumer continues at its position, so with other topics it may also
 // deliver older events, which needs hist.
-func (a consumersAPI) patch(c inspectableConsumers, w http.ResponseWriter, r *http.Request) error {
+func (a consumersAPI) patch(w http.ResponseWriter, r *http.Request) error {
 	var p protocol.ConsumerPatch
 	if err := readJSON(w, r, &p, `{"topics":["orders.**"],"lease":"1m"}`); err != nil {
 		return err
@@ -86,6 +85,6 @@ func (a consumersAPI) patch(c inspectableConsumers, w http.ResponseWriter, r *ht
 		}
 		return a.mayRead(who, topics, after)
 	})
-	v, err := c.Patch(ctx, r.PathValue("name"), p)
+	v, err := a.inspector.Patch(ctx, r.PathValue("name"), p)
 	return WriteAnswer(w, v, err)
 }

@@ -66,8 +66,8 @@ func (a consumersAPI) pull(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a consumersAPI) lease(ctx context.Context, name string, o pullOptions) (body []byte, release func(), err error) {
-	if c, ok := a.Consumers.(attributingConsumers); ok {
-		return c.PullAs(ctx, name, o.worker, o.limit, o.wait, o.lease)
+	if a.attributing != nil {
+		return a.attributing.PullAs(ctx, name, o.worker, o.limit, o.wait, o.lease)
 	}
 	return a.Pull(ctx, name, o.limit, o.wait, o.lease)
 }
@@ -140,8 +140,8 @@ func (a consumersAPI) nack(w http.ResponseWriter, r *http.Request) error {
 		return settle(w, r, q.Receipts, a.Release)
 	}
 	return settle(w, r, q.Receipts, func(ctx context.Context, name string, receipts []string) ([]error, error) {
-		if c, ok := a.Consumers.(attributingConsumers); ok {
-			return c.NackWith(ctx, name, receipts, delay, q.Dead, q.Error)
+		if a.attributing != nil {
+			return a.attributing.NackWith(ctx, name, receipts, delay, q.Dead, q.Error)
 		}
 		return a.Nack(ctx, name, receipts, delay, q.Dead)
 	})

@@ -24,11 +24,11 @@ type eraser interface {
 	EraseDeadLetters(ctx context.Context, id string) error
 }
 
-func erase(ctx context.Context, store any, id string) error {
-	if e, ok := store.(eraser); ok {
-		return e.EraseDeadLetters(ctx, id)
+func erase(ctx context.Context, e eraser, id string) error {
+	if e == nil {
+		return errUnsupported("erasing dead letters")
 	}
-	return errUnsupported("erasing dead letters")
+	return e.EraseDeadLetters(ctx, id)
 }
 
 // eraseDeadLetters serves DELETE /v1/webhooks/{id}/dead-letters.
@@ -36,7 +36,7 @@ func (a webhooksAPI) eraseDeadLetters(w http.ResponseWriter, r *http.Request) er
 	if err := a.checkTopics(r, "earliest"); err != nil {
 		return err
 	}
-	return WriteDone(w, erase(r.Context(), a.Webhooks, r.PathValue("id")))
+	return WriteDone(w, erase(r.Context(), a.eraser, r.PathValue("id")))
 }
 
 // OrphanEraser is a [Webhooks] that can delete the dead letters of a deleted webhook.
@@ -49,11 +49,10 @@ type OrphanEraser interface {
 func (a webhooksAPI) orOrphaned(next Handler) Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		err := next(w, r)
-		hooks, ok := a.Webhooks.(OrphanEraser)
-		if err == nil || !ok || protocol.CodeOf(err) != protocol.NoSuchWebhook || PrincipalOf(r).Require(auth.Admin, webhooksTopic) != nil {
+		if err == nil || a.orphans == nil || protocol.CodeOf(err) != protocol.NoSuchWebhook || PrincipalOf(r).Require(auth.Admin, webhooksTopic) != nil {
 			return err
 		}
-		return WriteDone(w, hooks.EraseOrphanedDeadLetters(r.Context(), r.PathValue("id")))
+		return WriteDone(w, a.orphans.EraseOrphanedDeadLetters(r.Context(), r.PathValue("id")))
 	}
 }
 
@@ -106,8 +105,7 @@ type redeliveringWebhooks interface {
 
 // redeliver serves POST /v1/webhooks/{id}/dead-letters/redeliver.
 func (a webhooksAPI) redeliver(w http.ResponseWriter, r *http.Request) error {
-	hooks, ok := a.Webhooks.(redeliveringWebhooks)
-	if !ok {
+	if a.redelivering == nil {
 		return errUnsupported("redelivery")
 	}
 	after, err := readAfter(w, r)
@@ -117,7 +115,7 @@ func (a webhooksAPI) redeliver(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	v, err := hooks.Redeliver(r.Context(), r.PathValue("id"), after)
+	v, err := a.redelivering.Redeliver(r.Context(), r.PathValue("id"), after)
 	if err != nil {
 		return err
 	}

@@ -27,15 +27,34 @@ type Webhooks interface {
 
 type webhooksAPI struct {
 	Webhooks
-	registry webhookRegistry // nil if Webhooks is not one
-	mayRead  func(maker *auth.Principal, topics []string, after string) error
+	mayRead func(maker *auth.Principal, topics []string, after string) error
+
+	// These extend Webhooks, which is released and so cannot grow. Each is nil if Webhooks lacks it; that of pushd has all.
+	registry     webhookRegistry
+	guarded      guardedWebhooks
+	idempotent   idempotentWebhooks
+	backups      webhookBackups
+	redelivering redeliveringWebhooks
+	eraser       eraser
+	orphans      OrphanEraser
+}
+
+func newWebhooksAPI(hooks Webhooks, mayRead func(maker *auth.Principal, topics []string, after string) error) webhooksAPI {
+	a := webhooksAPI{Webhooks: hooks, mayRead: mayRead}
+	a.registry, _ = hooks.(webhookRegistry)
+	a.guarded, _ = hooks.(guardedWebhooks)
+	a.idempotent, _ = hooks.(idempotentWebhooks)
+	a.backups, _ = hooks.(webhookBackups)
+	a.redelivering, _ = hooks.(redeliveringWebhooks)
+	a.eraser, _ = hooks.(eraser)
+	a.orphans, _ = hooks.(OrphanEraser)
+	return a
 }
 
 // WebhookRoutes returns the routes that manage webhooks. mayRead returns an error if the
 // maker of a webhook may not read the events that it would send.
 func WebhookRoutes(hooks Webhooks, mayRead func(maker *auth.Principal, topics []string, after string) error) []Route {
-	a := webhooksAPI{Webhooks: hooks, mayRead: mayRead}
-	a.registry, _ = hooks.(webhookRegistry)
+	a := newWebhooksAPI(hooks, mayRead)
 	deadLetters := deadLettersRoute("/{id}", a.deadLetters, a.eraseDeadLetters)
 	list := []Route{
 		{

@@ -15,19 +15,19 @@ type webhookBackups interface {
 }
 
 func (a webhooksAPI) backupRoute() Route {
-	with := func(serve func(webhookBackups, http.ResponseWriter, *http.Request) error) Handler {
+	with := func(serve Handler) Handler {
 		return func(w http.ResponseWriter, r *http.Request) error {
 			if err := PrincipalOf(r).Require(auth.Admin, webhooksTopic); err != nil {
 				return err
 			}
-			if backups, ok := a.Webhooks.(webhookBackups); ok {
-				r, err := a.scope(r, "")
-				if err != nil {
-					return err
-				}
-				return serve(backups, w, r)
+			if a.backups == nil {
+				return errUnsupported("webhook backups")
 			}
-			return errUnsupported("webhook backups")
+			r, err := a.scope(r, "")
+			if err != nil {
+				return err
+			}
+			return serve(w, r)
 		}
 	}
 	return Route{
@@ -37,7 +37,7 @@ func (a webhooksAPI) backupRoute() Route {
 }
 
 // export serves GET /v1/cluster/webhooks?secrets=1&after=&limit=. As in a rotation, a secret needs sub on its topics.
-func (a webhooksAPI) export(backups webhookBackups, w http.ResponseWriter, r *http.Request) error {
+func (a webhooksAPI) export(w http.ResponseWriter, r *http.Request) error {
 	q, limit, err := ParsePage(r)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (a webhooksAPI) export(backups webhookBackups, w http.ResponseWriter, r *ht
 	if secrets && PrincipalOf(r).Require(auth.Own, webhooksTopic) != nil { // admin alone can replace a secret, but not read it
 		return protocol.Forbidden.Errorf(`exporting webhook secrets needs both admin and own; add {"$webhooks":["admin","own"]} to the cap of the token or API key`)
 	}
-	list, err := backups.Export(r.Context(), protocol.WebhookQuery{After: q.Get("after"), Limit: limit}, secrets)
+	list, err := a.backups.Export(r.Context(), protocol.WebhookQuery{After: q.Get("after"), Limit: limit}, secrets)
 	for i := 0; secrets && err == nil && i < len(list.Webhooks); i++ {
 		err = a.mayRead(PrincipalOf(r), list.Webhooks[i].Spec.Topics, "latest")
 	}
@@ -57,7 +57,7 @@ func (a webhooksAPI) export(backups webhookBackups, w http.ResponseWriter, r *ht
 }
 
 // restore serves POST /v1/cluster/webhooks.
-func (a webhooksAPI) restore(backups webhookBackups, w http.ResponseWriter, r *http.Request) error {
+func (a webhooksAPI) restore(w http.ResponseWriter, r *http.Request) error {
 	var b protocol.WebhookBackup
 	if err := readJSON(w, r, &b, "an item of GET /v1/cluster/webhooks"); err != nil {
 		return err
@@ -65,6 +65,6 @@ func (a webhooksAPI) restore(backups webhookBackups, w http.ResponseWriter, r *h
 	if err := a.mayRead(PrincipalOf(r), b.Spec.Topics, "earliest"); err != nil {
 		return err
 	}
-	v, err := backups.Import(r.Context(), b)
+	v, err := a.backups.Import(r.Context(), b)
 	return WriteAnswer(w, v, err)
 }

@@ -92,8 +92,7 @@ type idempotentWebhooks interface {
 // register creates a webhook. An Idempotency-Key is scoped to the caller's subject.
 func (a webhooksAPI) register(r *http.Request, spec protocol.WebhookSpec) (protocol.Webhook, error) {
 	key := r.Header.Get("Idempotency-Key")
-	hooks, ok := a.Webhooks.(idempotentWebhooks)
-	if key == "" || !ok {
+	if key == "" || a.idempotent == nil {
 		return a.Create(r.Context(), spec)
 	}
 	if len(key) > protocol.MaxLabelBytes {
@@ -105,5 +104,5 @@ func (a webhooksAPI) register(r *http.Request, spec protocol.WebhookSpec) (proto
 	if scopeOf(r) != nil {
 		key = "\n" + key // separate from the keys of an admin with the same subject
 	}
-	return hooks.CreateOnce(r.Context(), key, spec)
+	return a.idempotent.CreateOnce(r.Context(), key, spec)
 }

@@ -105,8 +105,8 @@ func (a webhooksAPI) scope(r *http.Request, owner string) (_ *http.Request, err 
 		}
 		ctx = context.WithValue(ctx, ownerScopeKey{}, s)
 	}
-	if hooks, ok := a.Webhooks.(guardedWebhooks); ok {
-		ctx = hooks.Guard(ctx, owner, func(now *protocol.WebhookSpec) error {
+	if a.guarded != nil {
+		ctx = a.guarded.Guard(ctx, owner, func(now *protocol.WebhookSpec) error {
 			if then := &s.spec; id != "" && (now.URL != then.URL || now.Format != then.Format || !slices.Equal(now.Topics, then.Topics)) {
 				return errWebhookChanged
 			}
