@@ -26,6 +26,7 @@ type trader struct {
 	Endpoint
 	name    string
 	waiting int // events
+	hanging bool // its requests do not end, so they outlast a recall
 
 	round     *round // nil between rounds
 	nextRound time.Time
@@ -68,7 +69,12 @@ func (m *market) demand(n *trader) Demand {
 func (m *market) step() {
 	m.now = m.now.Add(time.Duration(m.random.IntN(8)) * time.Millisecond)
 	n := m.nodes[m.random.IntN(len(m.nodes))]
-	n.inFlight -= min(m.random.IntN(n.inFlight/4+2), n.inFlight)
+	if m.random.IntN(100) == 0 {
+		n.hanging = !n.hanging
+	}
+	if !n.hanging {
+		n.inFlight -= min(m.random.IntN(n.inFlight/4+2), n.inFlight)
+	}
 	for allowed := m.allowed(n); n.waiting > 0 && n.inFlight < allowed && n.RateAllowsAt() == 0; n.waiting-- {
 		n.bucket.use()
 		n.inFlight++
