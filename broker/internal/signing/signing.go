@@ -1,4 +1,4 @@
-// Package signing parses and generates the secrets of outbound webhooks, and signs requests as Standard Webhooks
+// Package signing parses, generates and seals the secrets of outbound webhooks, and signs requests as Standard Webhooks
 // specifies. It does no I/O, and a [Secret] is safe for concurrent use.
 package signing
 
