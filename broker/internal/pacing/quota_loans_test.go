@@ -25,7 +25,7 @@ type market struct {
 type trader struct {
 	Endpoint
 	name    string
-	waiting int // events
+	waiting int  // events
 	hanging bool // its requests do not end, so they outlast a recall
 
 	round     *round // nil between rounds
