@@ -21,7 +21,7 @@ func TestAnSSEStreamBeginsWithRetryAndPosition(t *testing.T) {
 	if got, want := st.block(), "retry: 2000\nid: "+cursor+"\nevent: pushd.position\ndata: {}\n"; got != want {
 		t.Errorf("first block: got %q, want %q", got, want)
 	}
-	for name, want := range map[string]string{"Content-Type": "text/event-stream", "Cache-Control": "no-store", "X-Accel-Buffering": "no"} {
+	for name, want := range map[string]string{"Content-Type": "text/event-stream", "Cache-Control": "no-store, no-transform", "X-Accel-Buffering": "no"} {
 		if got := st.resp.Header.Get(name); got != want {
 			t.Errorf("header %s: got %q, want %q", name, got, want)
 		}
@@ -227,4 +227,12 @@ func (*silent) Done() bool             { return false }
 // serverOf makes a server whose readers are all r.
 func serverOf(r reader, o Options) *Server {
 	return newServer(o, func([]protocol.Selector, wire.Start, broker.SubscribeOptions) (reader, error) { return r, nil })
+}
+
+func TestASharedStreamForbidsTransformationButASharedPollDoesNot(t *testing.T) {
+	s, path := newSite(t), sharedPath("topic=a", "topic=b")
+	if got, want := s.stream(path).resp.Header.Get("Cache-Control"), "no-store, no-transform"; got != want {
+		t.Errorf("got Cache-Control %q, want %q", got, want)
+	}
+	s.get(path, "Accept", "application/x-ndjson").want(200).wantHeader("Cache-Control", "no-store")
 }

@@ -24,13 +24,6 @@ func (f framing) AppendPresence(dst []byte, sub *uint64, c *wire.PresenceChange)
 	return f.close(wire.AppendPresencePush(f.open(dst), sub, c))
 }
 
-func (f framing) contentType() string {
-	if f.sse {
-		return "text/event-stream"
-	}
-	return "application/x-ndjson"
-}
-
 func (f framing) open(dst []byte) []byte {
 	if f.sse {
 		return append(dst, "data: "...)

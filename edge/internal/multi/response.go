@@ -57,9 +57,13 @@ func Serve(h *session.Hub, r *httpconn.Request) {
 func (s *response) begin(r *httpconn.Request) {
 	c, w := s.session.Conn(), r.Writer()
 	c.Since, w.Status = uint32(c.Loop().Now().Unix()), http.StatusOK
-	w.Fields.Set("Content-Type", s.contentType())
-	w.Fields.Set("Cache-Control", "no-store")
-	w.Fields.Set("X-Accel-Buffering", "no")
+	if s.sse {
+		sse.SetStreamHeaders(w.Fields)
+	} else {
+		w.Fields.Set("Content-Type", "application/x-ndjson")
+		w.Fields.Set("Cache-Control", "no-store")
+		w.Fields.Set("X-Accel-Buffering", "no")
+	}
 	if s.last {
 		w.Fields.Set("Connection", "close")
 	}

@@ -28,7 +28,7 @@ func Refuse(s *session.Service, w http.ResponseWriter, r *http.Request, who *aut
 	if err != nil || f != query.SSE || q.Resume(r) != nil {
 		return false
 	}
-	setStreamHeaders(w.Header())
+	SetStreamHeaders(w.Header())
 	api.WriteBody(w, http.StatusOK, "text/event-stream", refusal(startCursor(s, q, who), max(e.RetryAfter, time.Second), e))
 	return true
 }

@@ -59,5 +59,8 @@ func TestOnlyTemporaryErrorsAreSentAsAStream(t *testing.T) {
 		if got := Refuse(s, w, r, nil, code.Errorf("no")); got != want || strings.HasPrefix(w.Body.String(), "retry: ") != want {
 			t.Errorf("%s: got %v and %q, want %v", code, got, w.Body, want)
 		}
+		if got := w.Header().Get("Cache-Control"); want && got != "no-store, no-transform" {
+			t.Errorf("%s: got Cache-Control %q, want no-store, no-transform", code, got)
+		}
 	}
 }

@@ -69,7 +69,7 @@ func (s *stream) begin(first []byte) {
 	if sub := s.session.Only(); sub != nil && sub.HasPosition() {
 		s.startup = nil
 	}
-	setStreamHeaders(w.Fields)
+	SetStreamHeaders(w.Fields)
 	w.Fields.Set("Connection", "close")
 	if s.chunked {
 		w.Fields.Set("Transfer-Encoding", "chunked")
@@ -100,9 +100,10 @@ func firstBlock(cursor string, retry time.Duration) []byte {
 	return wire.AppendSSEPosition(wire.AppendSSERetry(nil, retry.Milliseconds()), cursor)
 }
 
-func setStreamHeaders(h http.Header) {
+// SetStreamHeaders sets the headers of every SSE response. no-transform keeps compressing middleware from buffering the stream.
+func SetStreamHeaders(h http.Header) {
 	h.Set("Content-Type", "text/event-stream")
-	h.Set("Cache-Control", "no-store")
+	h.Set("Cache-Control", "no-store, no-transform")
 	h.Set("X-Accel-Buffering", "no")
 }
 

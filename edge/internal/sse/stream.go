@@ -36,7 +36,7 @@ func Serve(h *session.Hub, r *httpconn.Request, q *query.Query) {
 		return
 	}
 	if r.Method == http.MethodHead {
-		setStreamHeaders(r.Writer().Fields)
+		SetStreamHeaders(r.Writer().Fields)
 		r.Respond()
 		return
 	}
