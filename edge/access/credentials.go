@@ -60,8 +60,8 @@ func CheckURL(u *url.URL) error {
 
 // CredentialOf returns a request's credential. It looks at the header Authorization, the
 // offered subprotocols, the parameter ticket and the cookies, and takes the first one.
-// Authorization with another scheme than Bearer is meant for a proxy, and is an error only
-// if the request has no credential.
+// Authorization with another scheme than Bearer is meant for a proxy. Without a credential,
+// such a request is a guest's, or an error if the node has no public topics.
 func (i *Identifier) CredentialOf(r *http.Request) (c Credential, err error) {
 	values, bearers := r.Header.Values("Authorization"), 0
 	for _, v := range values {
@@ -78,11 +78,18 @@ func (i *Identifier) CredentialOf(r *http.Request) (c Credential, err error) {
 	case bearers == 1:
 		return c, nil
 	}
-	if c, err = i.browserCredential(r); err == nil && c == (Credential{}) && len(values) > 0 {
+	if c, err = i.browserCredential(r); err == nil && c == (Credential{}) && len(values) > 0 && !i.admitsAsGuest(values) {
 		// The error does not show the value, which may be a token.
 		err = protocol.BadToken.Errorf("the header Authorization does not begin with Bearer; send Authorization: Bearer and the token or API key")
 	}
 	return c, err
+}
+
+// admitsAsGuest reports whether a request with only these foreign Authorization headers is a
+// guest's. A single word is no proxy's credential, but a token that lacks its scheme.
+func (i *Identifier) admitsAsGuest(values []string) bool {
+	bare := func(v string) bool { return !strings.Contains(strings.TrimSpace(v), " ") }
+	return i.Auth != nil && i.Auth.Guest() != nil && !slices.ContainsFunc(values, bare)
 }
 
 // browserCredential returns the credential of a client that cannot set headers.
