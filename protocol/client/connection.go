@@ -118,6 +118,9 @@ func (s *Subscription) read(ctx context.Context, transport Transport) (batch, er
 }
 
 func (s *Subscription) connect(ctx context.Context) (source, error) {
+	if k := s.lastSocket.Swap(nil); k != nil {
+		k.close()
+	}
 	switch s.via {
 	case WebSocket:
 		return s.openWebSocket(ctx)

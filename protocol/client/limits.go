@@ -35,6 +35,9 @@ const (
 	firstReconnect   = 500 * time.Millisecond // over which subscriptions spread their first reconnect
 	longestReconnect = 10 * time.Second       // and later ones
 
+	longestSignIn = 10 * time.Minute // after which the context of an overdue GetToken ends
+	closeGrace    = time.Second      // for a WebSocket's close frame
+
 	pullGrace = 200 * time.Millisecond // for a worker's last pull to return
 
 	dialTimeout   = 2 * time.Second
@@ -44,10 +47,11 @@ const (
 	keepEvery     = 2 * time.Second
 	keepCount     = 3
 
-	maxAnswer  = 64 << 20 // bytes
-	maxFrame   = 16 << 20 // bytes of a WebSocket message from a server
-	maxSSELine = 16 << 20
-	readBuffer = 64 << 10
+	maxAnswer      = 64 << 20 // bytes
+	maxFrame       = 16 << 20 // bytes of a WebSocket message from a server
+	maxSSELine     = 16 << 20
+	maxHeaderBytes = 32 << 10 // of a request that a server reads
+	readBuffer     = 64 << 10
 
 	batchBytes    = 4 << 20                   // of a request, after which it takes no further event
 	restoreBytes  = 1 << 20                   // at which a restore begins another request

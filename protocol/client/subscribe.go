@@ -104,9 +104,10 @@ type Subscription struct {
 	deleted     bool   // the deletion of the topics has been reported
 	ended       bool   // nothing follows pending
 
-	presence atomic.Pointer[Presence] // with the current status
-	socket   atomic.Pointer[socket]   // of source; nil for other transports
-	outdated atomic.Bool              // source was opened with another status
+	presence   atomic.Pointer[Presence] // with the current status
+	socket     atomic.Pointer[socket]   // of source; nil for other transports
+	lastSocket atomic.Pointer[socket]   // stays after an interrupted read, for the close frame
+	outdated   atomic.Bool              // source was opened with another status
 
 	climber sync.WaitGroup
 
@@ -216,7 +217,8 @@ func (s *Subscription) Buffered() int { return len(s.pending) }
 // this one.
 func (s *Subscription) Cursor() string { return s.cursor }
 
-// Close ends the subscription. A call of Next that waits returns [ErrClosed].
+// Close ends the subscription. A call of Next that waits returns [ErrClosed]. On a WebSocket,
+// its member leaves immediately.
 func (s *Subscription) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -229,6 +231,9 @@ func (s *Subscription) Close() {
 	idle := !s.reading
 	s.reading = true // nobody reads any more
 	s.mu.Unlock()
+	if k := s.lastSocket.Swap(nil); k != nil {
+		k.leave()
+	}
 	if idle {
 		s.disconnect()
 	}

@@ -10,8 +10,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gobwas/ws"
@@ -37,6 +39,8 @@ type socket struct {
 	tokens *tokens
 	token  string // that it was opened or refreshed with last
 	heard  bool   // the server has sent something, so it has taken the token
+
+	interrupted atomic.Bool // nothing more is read
 
 	refreshed time.Time   // when the token was replaced after a warning
 	reminder  *time.Timer // wakes the reader for a postponed refresh
@@ -114,6 +118,9 @@ func (w watchedConn) Read(p []byte) (int, error) {
 		limit = w.first
 	}
 	_ = w.conn.SetReadDeadline(time.Now().Add(limit))
+	if w.interrupted.Load() { // the new deadline may have replaced that of interrupt
+		return 0, os.ErrDeadlineExceeded
+	}
 	w.pinger.Reset(w.ping)
 	return w.conn.Read(p)
 }
@@ -300,12 +307,13 @@ func (s *Subscription) openWebSocket(ctx context.Context) (source, error) {
 		return nil, err
 	}
 	s.socket.Store(k)
+	s.lastSocket.Store(k)
 	return &subscribedSocket{socket: k}, nil
 }
 
 // next returns all that the next frame brings.
 func (f *subscribedSocket) next(ctx context.Context) (batch, error) {
-	defer context.AfterFunc(ctx, f.close)()
+	defer context.AfterFunc(ctx, f.interrupt)()
 	var all batch
 	for f.failed == nil {
 		p, err := f.push()
