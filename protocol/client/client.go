@@ -25,6 +25,9 @@ type Options struct {
 	// GetToken returns a token. It is called before the first request, and again
 	// when the token is about to expire, is revoked or lacks a permission. It may return
 	// "" to read public topics. nil means that Token is the only one.
+	//
+	// A call that has not returned after PingInterval + Timeout has failed, and another may
+	// begin beside it. The first token to arrive is used. A panic or a web page is a failure too.
 	GetToken func(ctx context.Context) (string, error)
 	TLS      *tls.Config // for https servers; nil trusts the system's roots
 	// Dial opens connections, as in [net/http.Transport]. nil means TCP with keep-alive probes.
@@ -77,7 +80,7 @@ func New(o Options) (*Client, error) {
 	}
 	o.ConnectTimeout = cmp.Or(o.ConnectTimeout, o.Search)
 	c := &Client{shared: &shared{options: o}}
-	c.latest.Store(newTokens(input.Trim(o.Token), o.GetToken))
+	c.latest.Store(newTokens(input.Trim(o.Token), o.GetToken, c.tokenPatience()))
 	c.admin.client = c
 	for _, s := range o.Servers {
 		server, err := input.ServerURL(s)
@@ -113,7 +116,7 @@ func (c *Client) connectBy(dial func(ctx context.Context, network, addr string) 
 // and fail with [ErrClosed] if they need a new token and GetToken returns one with another sub.
 func (c *Client) Close() {
 	if get := c.options.GetToken; get != nil {
-		c.latest.Swap(newTokens("", get)).retired.Store(true)
+		c.latest.Swap(newTokens("", get, c.tokenPatience())).retired.Store(true)
 	}
 	c.http.CloseIdleConnections()
 }
@@ -188,6 +191,11 @@ func (c *Client) waitsForRoom(err error) bool {
 
 // silence returns how long a server may be silent before its connection is dead.
 func (c *Client) silence() time.Duration { return c.options.PingInterval + 2*c.options.Timeout }
+
+// tokenPatience returns after how long a call of GetToken has failed. The sum may overflow.
+func (c *Client) tokenPatience() time.Duration {
+	return max(c.options.PingInterval+c.options.Timeout, c.options.PingInterval, c.options.Timeout)
+}
 
 // gaveUp reports whether to stop looking for a server, as none has ever answered.
 func (c *Client) gaveUp(started time.Time, failures int) bool {

@@ -17,7 +17,7 @@ import (
 // isBlocked reports whether a failure may be that of the transport and not of the
 // server: it has brought nothing, at any server.
 func (s *Subscription) isBlocked(err error) bool {
-	if f, ok := errors.AsType[*foreignAnswer](err); ok && f.retryAfter > 0 {
+	if f, ok := errors.AsType[*foreignAnswer](err); ok && f.retryAfter > 0 || errors.Is(err, ErrNoToken) {
 		return false
 	}
 	switch protocol.CodeOf(err) {

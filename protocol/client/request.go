@@ -199,6 +199,9 @@ func (c *Client) sendOnce(ctx context.Context, server string, r request) (resp *
 	if token, err = c.authorize(ctx, req.Header); err != nil {
 		return nil, "", err
 	}
+	if err := c.tokens().checkSendable(token); err != nil {
+		return nil, "", err
+	}
 	if resp, err = c.http.Do(req); err == nil {
 		c.reached.Store(true)
 	}

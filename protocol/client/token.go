@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,17 +19,19 @@ var ErrNoToken = errors.New("no token to connect with")
 // tokens keeps the token in use, from one [Client.Close] to the next.
 type tokens struct {
 	get      func(ctx context.Context) (string, error) // nil: there is only one token
-	fetching chan struct{}                             // capacity 1: held during a call of get
+	fetching chan struct{}                             // capacity 1: held during a call of get, until that is overdue
+	patience time.Duration                             // after which a call of get is overdue
 	retired  atomic.Bool                               // the client was closed, so get may speak for another user
 
-	mu      sync.Mutex // guards what follows
-	now     string     // "": get is to be asked
-	last    *string    // the latest token, even if it was dropped; nil before the first
-	doubted bool       // a server has refused the last token at once
+	mu      sync.Mutex  // guards what follows
+	now     string      // "": get is to be asked
+	last    *string     // the latest token, even if it was dropped; nil before the first
+	round   *tokenRound // produces the next token
+	doubted bool        // a server has refused the last token at once
 }
 
-func newTokens(first string, get func(ctx context.Context) (string, error)) *tokens {
-	t := &tokens{get: get, now: first, fetching: make(chan struct{}, 1)}
+func newTokens(first string, get func(ctx context.Context) (string, error), patience time.Duration) *tokens {
+	t := &tokens{get: get, now: first, fetching: make(chan struct{}, 1), patience: patience, round: newTokenRound()}
 	if first != "" {
 		t.last = &first
 	}
@@ -80,6 +83,15 @@ func (c *Client) authorize(ctx context.Context, h http.Header) (used string, err
 		h.Set("Authorization", "Bearer "+used)
 	}
 	return used, err
+}
+
+// checkSendable drops a token that no HTTP header can carry, because no server will ever reject it.
+func (t *tokens) checkSendable(token string) error {
+	control := func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
+	if (len(token) > maxHeaderBytes || strings.ContainsFunc(token, control)) && t.drop(token) {
+		return noToken(errors.New("the token is too long for an HTTP header, or has a character such as a line break"))
+	}
+	return nil
 }
 
 // refresh sends another token, as the last one expires soon. If there is none, the

@@ -4,12 +4,10 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
-	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -29,31 +27,6 @@ func (t *tokens) peek() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.now
-}
-
-// fetch replaces a stale token, unless another goroutine does so first.
-func (t *tokens) fetch(ctx context.Context, stale string) (string, error) {
-	select {
-	case t.fetching <- struct{}{}:
-		defer func() { <-t.fetching }()
-	case <-ctx.Done():
-		return "", noToken(ctx.Err())
-	}
-	if now := t.peek(); now != stale && now != "" {
-		return now, nil
-	}
-	fresh, err := t.get(ctx)
-	if err != nil {
-		return "", noToken(err)
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	fresh = input.Trim(fresh)
-	if t.retired.Load() && t.last != nil && subjectOf(*t.last) != subjectOf(fresh) {
-		return "", noToken(fmt.Errorf("the client was %w, and the new token is another user's", ErrClosed))
-	}
-	t.now, t.last = fresh, &fresh
-	return fresh, nil
 }
 
 // subjectOf returns the unverified sub of a JWT. Other credentials are their own subject.

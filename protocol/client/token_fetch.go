@@ -1,0 +1,108 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/pushd/pushd/protocol/input"
+)
+
+var (
+	webPage    = regexp.MustCompile(`(?i)<(!doctype|html\b|meta\s|/\w+>)`)
+	errWebPage = errors.New("GetToken returned a web page, such as a login form, instead of a token")
+)
+
+// tokenRound is the calls of GetToken up to the first that returns a token. They overlap only if one is overdue.
+type tokenRound struct {
+	over  context.Context // done once token is set
+	end   context.CancelFunc
+	token string
+}
+
+func newTokenRound() *tokenRound {
+	over, end := context.WithCancel(context.Background())
+	return &tokenRound{over: over, end: end}
+}
+
+// fetch replaces a stale token, unless another goroutine does so first. It waits at most
+// t.patience. Its call of GetToken then continues, because a user may take minutes to sign in.
+func (t *tokens) fetch(ctx context.Context, stale string) (string, error) {
+	t.mu.Lock()
+	now, round := t.now, t.round
+	t.mu.Unlock()
+	if now != stale && now != "" {
+		return now, nil
+	}
+	overdue := time.NewTimer(t.patience)
+	defer overdue.Stop()
+	turn, failed, cancel := t.fetching, make(chan error, 1), func() {}
+	for {
+		select {
+		case turn <- struct{}{}:
+			turn, cancel = nil, t.start(ctx, round, failed)
+		case <-round.over.Done():
+			return round.token, nil
+		case err := <-failed:
+			return "", noToken(err)
+		case <-overdue.C:
+			return "", noToken(fmt.Errorf("GetToken has not returned after %s", t.patience))
+		case <-ctx.Done():
+			cancel()
+			return "", noToken(ctx.Err())
+		}
+	}
+}
+
+// start calls GetToken, and frees t.fetching when that has returned or is overdue. Nobody
+// can wait for its goroutine, because GetToken may ignore its context.
+func (t *tokens) start(ctx context.Context, round *tokenRound, failed chan<- error) context.CancelFunc {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), longestSignIn)
+	go func() {
+		defer cancel()
+		defer context.AfterFunc(round.over, cancel)()
+		release := sync.OnceFunc(func() { <-t.fetching })
+		defer release()
+		defer time.AfterFunc(t.patience, release).Stop()
+		err := errors.New("GetToken exited its goroutine")
+		defer func() {
+			if cause := recover(); cause != nil {
+				err = fmt.Errorf("panic: %v\n%s", cause, debug.Stack())
+			}
+			if err != nil && round.over.Err() == nil {
+				failed <- err
+			}
+		}()
+		err = t.call(ctx, round)
+	}()
+	return cancel
+}
+
+// call ends a round with the result of GetToken, unless another call has ended it.
+func (t *tokens) call(ctx context.Context, round *tokenRound) error {
+	if round.over.Err() != nil {
+		return nil
+	}
+	fresh, err := t.get(ctx)
+	if err != nil {
+		return err
+	}
+	if fresh = input.Trim(fresh); webPage.MatchString(fresh) {
+		return errWebPage
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.round != round {
+		return nil
+	}
+	if t.retired.Load() && t.last != nil && subjectOf(*t.last) != subjectOf(fresh) {
+		return fmt.Errorf("the client was %w, and the new token is another user's", ErrClosed)
+	}
+	t.now, t.last, t.round, round.token = fresh, &fresh, newTokenRound(), fresh
+	round.end()
+	return nil
+}
