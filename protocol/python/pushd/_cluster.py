@@ -4,10 +4,12 @@ import logging
 import math
 import os
 import random
+import re
 import threading
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, wait
+from contextlib import contextmanager, suppress
 from email.utils import parsedate_to_datetime
 from http.client import HTTPException
 from typing import Any, TypeVar
@@ -24,6 +26,7 @@ CHANGE_TIMEOUT = 30.0  # of a request that gets no second attempt
 LONGEST_REQUEST_TIMEOUT = 86400.0  # a socket takes no infinity
 UPLOAD_PER_BYTE = 4e-6  # 2 Mbit/s
 POLL_WAIT = 15.0  # of long polls and pulls
+TOKEN_TIMEOUT = POLL_WAIT + RESPONSE_TIMEOUT  # after which another thread may call the token function
 SHORTEST_EMPTY_POLL = 0.05  # a draining node does not wait
 FIRST_PAUSE = 0.05
 LONGEST_PAUSE = 2.0
@@ -34,6 +37,7 @@ LONGEST_OVERLOAD_PAUSE = 10.0
 LONGEST_RETRY_AFTER = 300.0
 
 UNSERVED = ("no_token", "no_leader", "shutting_down", "too_many_requests")  # codes after which nothing has changed
+WEB_PAGE = re.compile(r"<(!doctype|html\b|meta\s|/\w+>)", re.IGNORECASE)
 
 T = TypeVar("T")
 log = logging.getLogger("pushd")
@@ -44,12 +48,37 @@ class Canceled(Exception):
     """The request's Cancel was set."""
 
 
+class _Turn:
+    """A lock that its holder loses after TOKEN_TIMEOUT."""
+
+    def __init__(self) -> None:
+        self._changed = threading.Condition()
+        self._expiry = -math.inf  # of the holder's turn
+
+    @contextmanager
+    def take(self) -> Iterator[None]:
+        with self._changed:
+            if not self._changed.wait_for(lambda: self._expiry <= time.monotonic(), RESPONSE_TIMEOUT):
+                raise Error("no_token", "the token function has not returned")
+            self._expiry = expiry = time.monotonic() + TOKEN_TIMEOUT
+        try:
+            yield
+        finally:
+            with self._changed:
+                if self._expiry == expiry:
+                    self._expiry = -math.inf
+                    self._changed.notify_all()
+
+
 class Tokens:
-    """The token in use. Threads that need a new one share one call of the application's function."""
+    """The token in use. Threads that need a new one share one call of the application's function, until it is overdue.
+
+    The function runs in the thread that needs the token, because applications keep connections in thread-local storage.
+    """
 
     def __init__(self, token: str | Callable[[], str] | None) -> None:
         self._get = token if callable(token) else None
-        self._fetching: dict[int, threading.Lock] = {}  # by process, because a fork can inherit a held lock
+        self._turns: dict[int, _Turn] = {}  # by process, because a fork can inherit a held lock
         self._token: str | None = None
         if self._get:
             _arguments.check_function("token", self._get)
@@ -59,15 +88,29 @@ class Tokens:
     def current(self, refused: str | None = None) -> str:
         """Returns the token, after replacing it if it is the one that a node has refused."""
         if self._get and self._token in (None, refused):
-            fetching = self._fetching.setdefault(os.getpid(), threading.Lock())
-            if not fetching.acquire(timeout=RESPONSE_TIMEOUT):
-                raise Error("no_token", "the token function has not returned")
-            try:
-                if self._token in (None, refused):
-                    self._token = self._fetch(self._get)
-            finally:
-                fetching.release()
+            with self._turns.setdefault(os.getpid(), _Turn()).take():
+                if (stale := self._token) in (None, refused):
+                    fresh = self._fetch(self._get)
+                    if self._token == stale:  # otherwise this call was overdue, and another has returned first
+                        self._token = fresh
         return self._token or ""
+
+    def current_or_abandon(self, refused: str | None = None) -> str:
+        """Like current, but calls the function in a thread of its own, which is abandoned once it is overdue."""
+        if not self._get or self._token not in (None, refused):
+            return self.current(refused)
+        result: Future[str] = Future()
+
+        def run() -> None:
+            try:
+                result.set_result(self.current(refused))
+            except BaseException as error:  # noqa: BLE001 - result() raises it
+                result.set_exception(error)
+
+        threading.Thread(target=run, name="pushd token", daemon=True).start()
+        if not wait([result], TOKEN_TIMEOUT).done:
+            raise Error("no_token", "the token function has not returned")
+        return result.result()
 
     @staticmethod
     def _fetch(get: Callable[[], str]) -> str:
@@ -78,6 +121,8 @@ class Tokens:
         except Exception as error:
             raise Error("no_token", f"the token function raised {error!r}") from error
         _arguments.check_finished("token", token)
+        if isinstance(token, str) and WEB_PAGE.search(token):
+            raise Error("no_token", "the token function returned a web page, such as a login form, instead of a token")
         return _arguments.token(token)
 
 
@@ -96,13 +141,16 @@ class Cluster:
         cancel: Cancel | None = None,
         proven: bool = False,
         subscribing: bool = False,
+        background: bool = False,
     ) -> T:
         """Sends request(failures so far) until it succeeds, and returns read(the response's JSON).
 
         It raises a permanent error at once, and a temporary one if the next attempt would begin after deadline, a
         time.monotonic(). proven means that such a request has succeeded, so that a proxy's refusal is an outage.
-        subscribing selects the longer pauses of reconnect_pause.
+        subscribing selects the longer pauses of reconnect_pause. background means that this thread is not the
+        application's, so the token function may run in any other.
         """
+        get_token = self._tokens.current_or_abandon if background else self._tokens.current
         cancel, failures, lost_at = cancel or Cancel(), 0, 0.0
         reported: Error | None = None
         while True:
@@ -110,7 +158,7 @@ class Cluster:
             timeout = min(RESPONSE_TIMEOUT * (1 + failures // len(self.nodes)), LONGEST_RESPONSE_TIMEOUT)
             sent = request(failures)
             try:
-                return self._attempt(self.nodes[index], sent, read, timeout, deadline, cancel)
+                return self._attempt(self.nodes[index], get_token, sent, read, timeout, deadline, cancel)
             except Error as error:
                 if cancel.is_set():
                     raise Canceled from None
@@ -135,7 +183,14 @@ class Cluster:
                 raise Canceled
 
     def _attempt(
-        self, node: Node, request: Request, read: Callable[[Any], T], timeout: float, deadline: float, cancel: Cancel
+        self,
+        node: Node,
+        get_token: Callable[[str | None], str],
+        request: Request,
+        read: Callable[[Any], T],
+        timeout: float,
+        deadline: float,
+        cancel: Cancel,
     ) -> T:
         def send(token: str) -> Response:
             limit = timeout + len(request.body or b"") * UPLOAD_PER_BYTE
@@ -145,9 +200,9 @@ class Cluster:
                 reason = str(error) if str(error).isprintable() else repr(error)  # it may quote the response
                 raise Error("unreachable", f"{node.url}: {reason[:200]}") from error
 
-        token = self._tokens.current()
+        token = get_token(None)
         response = send(token)
-        if response.status in (401, 403) and (renewed := self._tokens.current(refused=token)) != token:
+        if response.status in (401, 403) and (renewed := get_token(token)) != token:
             response = send(renewed)
         if response.status >= 300:
             raise refusal(node.url, response)

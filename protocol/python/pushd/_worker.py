@@ -223,7 +223,9 @@ class Worker:
             return Request("POST", path, body, {"Content-Type": "application/json"}, hold)
 
         try:
-            return self._cluster.call(request, read, deadline=deadline, cancel=cancel, proven=self._proven)
+            return self._cluster.call(
+                request, read, deadline=deadline, cancel=cancel, proven=self._proven, background=True
+            )
         except Error as error:
             if error.code != "bad_json" or not newer:
                 raise

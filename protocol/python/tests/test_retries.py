@@ -119,6 +119,53 @@ class Tokens(Case):
         for get in lambda: None, lambda: b"1", lambda: "1\r\nA: b", lambda: later():
             self.assertRaises(pushd.InvalidArgument, pushd.Client(self.dead_url(), get).publish, "a", "")
 
+    def test_a_web_page_is_a_temporary_failure_of_the_token_function(self):
+        for page in "<!DOCTYPE html>\n<form></form>", "<p>Login</p>":
+            node = self.node(PUBLISHED)
+            pushd.Client(node.url, iter([page, "1"]).__next__).publish("a", "")
+            self.assertEqual(tokens(node), ["Bearer 1"])
+            error = self.assert_fails("no_token", pushd.Client(node.url, page.__str__, max_wait=0.01).publish, "a", "")
+            self.assertEqual((error.temporary, "web page" in error.detail), (True, True))
+
+    def test_a_call_that_hangs_stops_no_other_thread_and_replaces_no_newer_token(self):
+        self.patch("pushd._cluster.TOKEN_TIMEOUT", 0.1)
+        self.patch("pushd._cluster.RESPONSE_TIMEOUT", 1)
+        called, released = threading.Event(), threading.Event()
+
+        def get():
+            if called.is_set():
+                return "newer"
+            called.set()
+            released.wait(PATIENCE)
+            return "late"
+
+        node = self.node(PUBLISHED)
+        client = pushd.Client(node.url, get)
+        stuck = background(client.publish, "a", "")
+        called.wait(PATIENCE)
+        client.publish("a", "")
+        released.set()
+        stuck.result(PATIENCE)
+        self.assertEqual(tokens(node), ["Bearer newer"] * 2)
+
+    def test_a_worker_abandons_a_call_that_hangs(self):
+        self.patch("pushd._cluster.TOKEN_TIMEOUT", 0.1)
+        released, stop = threading.Event(), threading.Event()
+        self.addCleanup(released.set)
+        calls = [lambda: released.wait() and "late"]
+        node = self.node(pull=[HANG])
+        client = pushd.Client(node.url, lambda: calls.pop()() if calls else "newer")
+        working = background(client.consume, "jobs", print, stop=stop)
+        self.assertEqual(node.next("pull").headers["Authorization"], "Bearer newer")
+        stop.set()
+        working.result(PATIENCE)
+
+    def test_a_late_token_is_used(self):
+        self.patch("pushd._cluster.TOKEN_TIMEOUT", 0.01)
+        node = self.node(PUBLISHED)
+        pushd.Client(node.url, lambda: time.sleep(0.05) or "late").publish("a", "")
+        self.assertEqual(tokens(node), ["Bearer late"])
+
     def test_threads_share_one_renewal(self):
         together, supply = threading.Barrier(4, timeout=PATIENCE), iter("12")
         get = mock.Mock(side_effect=lambda: time.sleep(0.1) or next(supply))  # slow, so that the others arrive
