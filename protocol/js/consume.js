@@ -2,7 +2,7 @@
 
 import { CALLBACK, FUNCTION, SIGNAL, kind, lenient, milliseconds, numeric, record, required, signature } from "./arguments.js";
 import { warnOnce } from "./input.js";
-import { PushdError, decode, newID, onAbort, parse, replyError, sleep, startTimer } from "./wire.js";
+import { PushdError, decode, newID, onAbort, parse, replyError, runLogged, sleep, startTimer } from "./wire.js";
 
 /** @import { Client, LeasedEvent, Handler } from "./pushd.js" */
 /** @import { Tokens } from "./tokens.js" */
@@ -250,7 +250,7 @@ export class ConsumerWorker {
   }
 
   /** A callback that fails does not stop the worker. @param {Function} callback @param {any[]} values */
-  tell(callback, ...values) { (async () => callback(...values))().catch(console.error); }
+  tell(callback, ...values) { runLogged(() => callback(...values)); }
 }
 
 /** @param {any} err what a handler has thrown */

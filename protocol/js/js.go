@@ -16,7 +16,7 @@ var modules embed.FS
 func Bundle() []byte {
 	out := concatenate(
 		"wire.js", "deprecated.js", "filter.js", "tokens.js",
-		"publication.js", "publisher.js", "socket.js", "shared.js", "tab.js", "transports.js",
+		"publication.js", "barrier.js", "publisher.js", "socket.js", "shared.js", "tab.js", "transports.js",
 		"stalls.js", "subscription.js", "consume.js", "pushd.js",
 	)
 	return bytes.Replace(out, []byte(`import("./consume.js")`), []byte(`Promise.resolve({ ConsumerWorker })`), 1)

@@ -1,4 +1,4 @@
-// Keeps each topic's publishes in call order.
+// Keeps each topic's publishes in call order, and behind the subscriptions that were made before them.
 //
 // A topic has one request in flight, and the calls made meanwhile form the next batch. A node stores a batch in order and
 // skips what follows a failed event, so a retry starts at that event. A request that arrives after its timeout is harmless:
@@ -6,10 +6,11 @@
 //
 // An open WebSocket replaces a request for one event. Ephemeral events are pipelined on it, because it keeps their order.
 
+import { Barrier } from "./barrier.js";
 import { Publication, batchItem, batchRequest } from "./publication.js";
 import { confirmSchedule } from "./schedule.js";
 import { SIGNATURES } from "./signatures.js";
-import { PushdError, newID, onAbort, query, replyError, sleep } from "./wire.js";
+import { PushdError, mayHaveActed, newID, onAbort, query, replyError, sleep } from "./wire.js";
 
 /** @import { Client, Published, PublishOptions, Scheduled, ScheduleOptions } from "./pushd.js" */
 /** @import { Socket } from "./socket.js" */
@@ -36,18 +37,21 @@ const MAX_BATCH_LENGTH = 1 << 18; // characters, after which a batch takes no fu
 
 /** The queues of one client. */
 export class Publisher {
-  /** @type {Map<string, {done: Promise<unknown>, queue?: TopicQueue}>} the last work of each busy topic */
+  /** @type {Map<string, {done: Promise<unknown>, queue?: TopicQueue, barrier?: Promise<void>}>} the last work of each busy topic */
   tails = new Map();
   pending = 0;
 
   /** @param {Client} client */
-  constructor(client) { this.client = client; }
+  constructor(client) {
+    this.client = client;
+    this.barrier = new Barrier(client);
+  }
 
   /** @param {Publication} event @returns {Promise<Published>} */
   publish(event) {
     return this.admit(() => {
-      const open = this.tails.get(event.topic)?.queue;
-      if (open && !open.finished && open.tokens === this.client.tokens) return open.add(event);
+      const tail = this.tails.get(event.topic), open = tail?.queue, barrier = this.barrier.wait();
+      if (open && !open.finished && open.tokens === this.client.tokens && (!barrier || barrier === tail.barrier)) return open.add(event);
       const queue = new TopicQueue(this.client), result = queue.add(event);
       this.inTurn([event.topic], () => queue.drain(), queue);
       return result;
@@ -113,14 +117,15 @@ export class Publisher {
   }
 
   /**
-   * Runs work after the earlier publishes to these topics, and before later ones.
+   * Runs work after the earlier subscriptions and the earlier publishes to these topics, and before later publishes.
    * @template T @param {string[]} topics @param {() => Promise<T>} work @param {TopicQueue} [queue] @returns {Promise<T>}
    */
   inTurn(topics, work, queue) {
     const start = () => {
-      const result = Promise.all(topics.map((topic) => this.tails.get(topic)?.done)).then(work);
+      const barrier = this.barrier.wait();
+      const result = Promise.all([barrier, ...topics.map((topic) => this.tails.get(topic)?.done)]).then(work);
       const release = () => { for (const topic of topics) if (this.tails.get(topic) === tail) this.tails.delete(topic); };
-      const tail = { done: result.then(release, release), queue };
+      const tail = { done: result.then(release, release), queue, barrier };
       for (const topic of topics) this.tails.set(topic, tail);
       return result;
     };
@@ -267,7 +272,7 @@ export class TopicQueue {
   async backOff(calls, err) {
     for (const call of this.waiting) call.failures++;
     for (const call of calls) {
-      if (!err.status || err.code === "outcome_unknown") call.unclear ??= err;
+      if (mayHaveActed(err)) call.unclear ??= err;
       if (call.failures >= call.event.tries) call.settle(call.unclear ?? err, true);
     }
     const retried = calls.find((call) => !call.settled);

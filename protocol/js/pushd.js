@@ -37,7 +37,7 @@
  * @property {string|string[]} [url] one or several nodes, absolute or relative to the page; the page's own origin by default
  * @property {string} [token] sent with every request
  * @property {() => string|Promise<string>} [getToken] called for the first token, and when that is about to expire, is revoked or lacks
- *   a permission. "" reads public topics
+ *   a permission. "" reads public topics. It is called again if it has not returned after pingMs + timeoutMs
  * @property {RequestCredentials} [credentials] "include" sends cookies to other origins
  * @property {(state: State) => void} [onState] "open" while all subscriptions are
  * @property {(state: ConnectionState) => void} [onConnectionState] unlike onState, it ignores subscriptions that come and go
@@ -137,7 +137,7 @@ import { Socket } from "./socket.js";
 import { Members, Subscription } from "./subscription.js";
 import { Tab, holdsConnection } from "./tab.js";
 import { Tokens } from "./tokens.js";
-import { PushdError, TimeLimit, UPLOAD_BYTES_PER_MS, asPushdError, backoff, chunks, decode, defaultFetch, escapeSegment, parse, query, responseError, sleep } from "./wire.js";
+import { PushdError, TimeLimit, UPLOAD_BYTES_PER_MS, abortable, asPushdError, backoff, chunks, decode, defaultFetch, escapeSegment, mayHaveActed, parse, query, responseError, runLogged, sleep } from "./wire.js";
 
 const LONGEST_CLIMB_MS = 600000;
 const MAX_STREAMS = 4; // HTTP/1.1 browsers open 6 connections to an origin
@@ -189,7 +189,7 @@ export class Client {
 
   /** The token in use. @type {string} */
   get token() { return this.tokens.token; }
-  set token(token) { [this.tokens.token = ""] = SIGNATURES.token([token]); }
+  set token(token) { this.tokens.use(SIGNATURES.token([token])[0] ?? ""); }
 
   /** The URL of the node in use. */
   get base() { return this.nodes[this.node]; }
@@ -280,13 +280,14 @@ export class Client {
   }
 
   /**
-   * Subscribes to topics and patterns until close(). T is the type of the payloads, which is not checked.
+   * Subscribes to topics and patterns until close(). Later publishes wait for it, up to timeoutMs. T is the type of the payloads, which is not checked.
    * @template [T=any] @param {string|string[]} topics @param {SubscribeOptions<T>} [options] @returns {Subscription<T>}
    */
   subscribe(topics, options) {
     this.checkURL();
     const sub = new Subscription(this, topics, options, ...[...arguments].slice(2));
     this.subscriptions.add(sub);
+    this.publisher.barrier.add(sub.starting.signal);
     return sub;
   }
 
@@ -310,10 +311,11 @@ export class Client {
     [token] = SIGNATURES.refreshToken(arguments);
     if (token === undefined && !this.getToken) throw new TypeError("refreshToken: pass a token, or set getToken");
     const { tokens } = this;
-    if (tokens.fetching) await tokens.fetching.catch(() => {}); // it may predate the change of permissions
-    if (tokens === this.tokens) tokens.token = token ?? await tokens.fetch();
+    if (!token && tokens.fetching) await tokens.fetching.catch(() => {}); // it may predate the change of permissions
+    tokens.version++; // and so may overdue calls
+    if (tokens === this.tokens && token === undefined) await tokens.fetch();
     if (tokens !== this.tokens) return; // closed meanwhile
-    for (const socket of this.sockets) socket.adopt(this.token);
+    tokens.adopt(token === undefined ? tokens.token : tokens.use(token));
     for (const sub of this.subscriptions) if (!sub.socket) sub.reopen();
   }
 
@@ -321,6 +323,7 @@ export class Client {
   close() {
     this.tokens.close();
     this.tokens = new Tokens(this, this.getToken ? "" : this.token);
+    this.publisher.barrier.release();
     for (const sub of this.subscriptions) sub.close();
   }
 
@@ -337,13 +340,7 @@ export class Client {
   }
 
   /** @internal @param {Function|undefined} callback @param {string} state */
-  tell(callback, state) {
-    try {
-      callback?.call(this.options, state);
-    } catch (err) {
-      console.error(err);
-    }
-  }
+  tell(callback, state) { runLogged(() => callback?.call(this.options, state)); }
 
   /** @internal @deprecated Use refreshToken. @param {string} used */
   dropToken(used) { return this.tokens.drop(used); }
@@ -367,9 +364,9 @@ export class Client {
       try {
         return await send(attempt);
       } catch (/** @type {any} */ err) {
-        if (!renewed && err.code === "forbidden" && (renewed = await tokens.renew(token, err))) continue;
+        if (!renewed && err.code === "forbidden" && (renewed = await abortable(tokens.renew(token, err), init.signal))) continue;
         if (!err.temporary || init.signal?.aborted) throw err;
-        if (init.method && (!err.status || err.code === "outcome_unknown")) unclear ??= err;
+        if (init.method && mayHaveActed(err)) unclear ??= err;
         if (attempt >= tries) throw unclear ?? err;
         await sleep(this.pauseMs(attempt, err), init.signal);
       }
@@ -411,14 +408,14 @@ export class Client {
     const { base } = this, { credentials, fetch = defaultFetch } = this.options;
     try {
       for (let again = false; ; again = true) {
-        limit.clear(); // whoever signs in may take their time
-        const token = init.signal?.aborted ? "" : await tokens.current(); // a closed subscription must not sign in again
+        limit.clear(); // getToken has a limit of its own
+        const token = init.signal?.aborted ? "" : await abortable(tokens.current(), init.signal); // a closed subscription must not sign in again
         limit.set();
-        const headers = token ? { ...init.headers, Authorization: "Bearer " + token } : init.headers;
-        const r = await fetch(base + path, { ...init, headers, signal: limit.signal, ...(credentials && { credentials }) });
+        const headers = token ? { ...init.headers, ...tokens.authorization(token) } : init.headers;
+        const r = await abortable(fetch(base + path, { ...init, headers, signal: limit.signal, ...(credentials && { credentials }) }), limit.signal);
         if (r.ok || r.status === 304) return r;
         if (r.status === 401 && !again && tokens.drop(token)) continue;
-        throw await responseError(r, base);
+        throw await abortable(responseError(r, base), limit.signal);
       }
     } catch (/** @type {any} */ err) {
       if (!init.signal?.aborted && (!(err instanceof PushdError) || err.status >= 500)) this.leave(base);

@@ -25,6 +25,7 @@ export class Reader {
   push(p, size = 0) {
     this.queue.push({ p, size });
     this.size += size;
+    if (p?.failure) queueMicrotask(() => this.sub.interrupted(p.failure)); // onState must not run while the connection ends
     this.wake?.();
   }
 

@@ -3,14 +3,14 @@ import { startPosition, warnOnce } from "./input.js";
 import { SIGNATURES } from "./signatures.js";
 import { forgetStalls, socketWorked, tolerateStall } from "./stalls.js";
 import { readPage, readPages, readPushes, readStream } from "./transports.js";
-import { PushdError, decode, newID, onAbort, query, reconnectPause, sleep, temporary } from "./wire.js";
+import { PushdError, abortable, decode, newID, onAbort, query, reconnectPause, sleep, startTimer, temporary } from "./wire.js";
 
 /** @import { Client, Gap, Member, Presence, PushdEvent, State, SubscribeOptions, Transport } from "./pushd.js" */
 /** @import { SharedStream } from "./shared.js" */
 /** @import { Socket } from "./socket.js" */
 
 const LONGEST_WAIT_MS = 55000; // of a long poll
-const DENIALS = ["forbidden", "unauthorized", "disconnected"]; // another node would not help
+const DENIALS = ["forbidden", "unauthorized", "disconnected", "no_token"]; // another node would not help
 const MAX_STATUS_BYTES = 1024;
 const PRESENCE_MS = 5000; // of a long poll, where the client also asks who is there
 
@@ -31,6 +31,10 @@ export class Subscription {
   closer = new AbortController();
   /** @internal */
   lap = new AbortController(); // ends one connection, or the pause after it
+  /** @internal */
+  starting = new AbortController(); // aborted when later publishes need not wait for it any more
+  /** @internal */
+  broken = false; // the connection has failed, although handlers may still be busy with what it brought
   /** @internal */
   failures = 0; // since the last connection that worked
   /** @internal */
@@ -61,6 +65,8 @@ export class Subscription {
   connected = false; // it has a connection or is opening one
   /** @internal @type {{info?: any, status?: any}} timers that repeat a refused update */
   resend = {};
+  /** @internal @type {any} the timer that limits the time from close() to the state "closed" */
+  retiring;
   /** @internal @type {Filter} */
   filter;
   /** @internal @type {SharedStream | undefined} */
@@ -105,8 +111,12 @@ export class Subscription {
 
   /** Ends the subscription. cursor stays where it is. */
   close() {
+    // done waits for a running handler, but the state must not wait for one that hangs.
+    if (!this.closed) this.retiring = startTimer(() => this.retire(), this.client.options.timeoutMs);
+    this.retiring?.unref?.();
     this.closer.abort();
     this.lap.abort();
+    this.started();
     this.offer?.handled(false);
     this.offer = undefined;
   }
@@ -188,12 +198,11 @@ export class Subscription {
     this.notify("onState", this.state);
     this.client.changed();
     while (!this.closed) {
-      this.change("connecting");
       await this.client.tab.review();
       if (this.closed) break; // onState did it
       this.lap = new AbortController();
       this.pauseMs = 0;
-      this.works = false;
+      this.works = this.broken = false;
       this.via = this.client.pick(this);
       this.token = this.client.token;
       this.connected = true;
@@ -204,11 +213,30 @@ export class Subscription {
         if (!this.lap.signal.aborted) await this.failed(err);
       }
       this.connected = false;
+      if (!this.closed) this.change("connecting");
       await sleep(this.pauseMs || reconnectPause(0), this.lap.signal);
     }
+    this.retire();
+  }
+
+  /** @internal */
+  retire() {
+    clearTimeout(this.retiring);
     this.client.subscriptions.delete(this);
     this.change("closed");
     this.wake?.();
+  }
+
+  /** @internal Lets later publishes proceed. */
+  started() { this.starting.abort(); }
+
+  /** @internal Shows that the connection has failed, before any wait for a handler, a token or a retry. @param {any} err */
+  interrupted(err) {
+    this.broken = true;
+    if (!temporary(err) || this.closed) return;
+    this.lost = true;
+    this.change("connecting");
+    this.client.changed();
   }
 
   /** @internal Reads until the connection ends. */
@@ -229,7 +257,7 @@ export class Subscription {
   /** @internal Reconnects if it can remove the cause of a refusal. @param {any} err */
   async remedy(err) {
     if (err?.code === "upgrade_pending" && this.proven && !this.filterLocal) this.filterLocal = true;
-    else if (!this.renewed && await this.client.tokens.renew(this.token, err)) this.renewed = true;
+    else if (!this.renewed && await abortable(this.client.tokens.renew(this.token, err), this.closer.signal).catch(() => false)) this.renewed = true;
     else return false;
     this.restart();
     return true;
@@ -239,8 +267,7 @@ export class Subscription {
   async failed(err) {
     const { client } = this;
     if (await this.remedy(err)) return;
-    this.lost = temporary(err);
-    client.changed();
+    this.interrupted(err);
     if (!DENIALS.includes(err?.code)) client.leave(this.base);
     if (!this.failures) this.lostAt = Date.now();
     this.failures++;
@@ -259,11 +286,14 @@ export class Subscription {
     }
     if (this.closed) return;
     if (this.proven && err?.fromProxy) err.transient = true; // a router without a backend may return any status
+    if (err?.cause?.code === "no_token") err = err.cause; // a new token might have granted the permission
     this.report(err);
     if (!temporary(err)) {
       this.error = err;
       return this.close();
     }
+    this.interrupted(err); // it may have turned out to be temporary
+    if (this.failures >= client.nodes.length || DENIALS.includes(err?.code)) this.started();
     if (blocked && !this.options.via && client.descend(this.via)) this.pauseMs = 1;
     else this.pauseMs = Math.max(this.pauseMs, client.askedMs(this.failures, err) + reconnectPause(Date.now() - this.lostAt));
   }
@@ -281,7 +311,8 @@ export class Subscription {
   /** @internal Whether a failure may be that of the transport, and not of the node. @param {any} err */
   mayBeBlocked(err) {
     const throttled = err?.fromProxy && err.retryAfterMs > 0;
-    if (this.works || throttled || err?.code === "disconnected" || this.via === "poll") return false;
+    const tokenless = (err?.cause ?? err)?.code === "no_token";
+    if (this.works || throttled || tokenless || err?.code === "disconnected" || this.via === "poll") return false;
     if (err?.stalled && tolerateStall(this.client)) return false;
     return temporary(err) ? this.failures % this.client.nodes.length === 0 : this.via === "ws";
   }
@@ -297,7 +328,8 @@ export class Subscription {
 
   /** @internal @param {State} state */
   change(state) {
-    if (state === this.state) return;
+    if (state === "open") this.started();
+    if (state === this.state || this.state === "closed" || state === "open" && this.broken) return;
     this.state = state;
     this.lost &&= state !== "open";
     this.proven ||= state === "open";

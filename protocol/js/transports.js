@@ -15,6 +15,7 @@ export async function readPage(sub, waitMs = 0) {
   const init = { signal: sub.lap.signal, headers: { Accept: "application/json" } };
   const r = await sub.client.request("/v1/events?" + sub.query(waitMs ? { wait: waitMs + "ms" } : {}), init, waitMs + sub.client.options.timeoutMs);
   const page = parse(await r.text());
+  sub.started(); // before the handlers, which may await a publish
   for (const gap of page.gaps ?? []) await sub.missed(gap);
   for (const event of page.events) if (!(await sub.give(event))) return page;
   sub.cursor = page.cursor;

@@ -51,6 +51,25 @@ export function onAbort(signal, handle) {
 /** @this {AbortSignal} */
 function dispatchAbort() { abortHandlers.get(this)?.forEach((handle) => handle()); }
 
+/**
+ * Stops waiting for a result when a signal aborts. What an application supplies, such as getToken or fetch, may ignore signals.
+ * @template T @param {T | Promise<T>} result @param {AbortSignal|null|undefined} signal @returns {Promise<T>}
+ */
+export function abortable(result, signal) {
+  return new Promise((resolve, reject) => {
+    const abort = () => {
+      detach();
+      reject(signal?.reason);
+    };
+    const detach = onAbort(signal, abort);
+    if (signal?.aborted) abort();
+    Promise.resolve(result).then(resolve, reject).then(detach);
+  });
+}
+
+/** Runs an application's callback without waiting for it, and logs its failure. @param {() => unknown} run */
+export function runLogged(run) { (async () => run())().catch((err) => console.error(err)); }
+
 /** setTimeout for a delay that an application has chosen, which may be Infinity. @param {() => void} run @param {number} ms @returns {any} */
 export function startTimer(run, ms) { return setTimeout(run, Math.min(ms, LONGEST_TIMER_MS)); }
 
@@ -97,13 +116,9 @@ export async function* chunks(r, limit, silenceMs) {
   const reader = r.body?.getReader(), decoder = new TextDecoder(), { signal } = limit;
   for (;;) {
     limit.set(silenceMs());
-    if (!reader) return yield await r.text();
+    if (!reader) return yield await abortable(r.text(), signal);
     // In Node, a read never settles if the request is aborted after its last byte has arrived.
-    const { value, done } = await new Promise((resolve, reject) => {
-      signal.onabort = () => reject(signal.reason);
-      if (signal.aborted) reject(signal.reason);
-      reader.read().then(resolve, reject);
-    });
+    const { value, done } = await abortable(reader.read(), signal);
     limit.clear(); // the reader may take its time
     if (done) return;
     yield decoder.decode(value, { stream: true });
@@ -190,6 +205,9 @@ export function replyError({ code, message = "", detail = message, status, retry
 
 /** @param {any} err */
 export function temporary(err) { return err?.temporary ?? true; }
+
+/** Whether a request may have changed something although it failed. @param {any} err */
+export function mayHaveActed(err) { return err.status ? err.code === "outcome_unknown" : err.code !== "no_token"; }
 
 export function newID() {
   // randomUUID exists on https pages only, and Node 18 has no global crypto. An id must be unique, not secret.

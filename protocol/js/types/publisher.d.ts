@@ -1,3 +1,4 @@
+import { Barrier } from "./barrier.js";
 import { Publication } from "./publication.js";
 import type { Client, Published, PublishOptions, Scheduled } from "./pushd.js";
 import type { Socket } from "./socket.js";
@@ -36,10 +37,12 @@ export type BatchFailure = {
 /** The queues of one client. */
 export declare class Publisher {
     client: Client;
-    /** @type {Map<string, {done: Promise<unknown>, queue?: TopicQueue}>} the last work of each busy topic */
+    barrier: Barrier;
+    /** @type {Map<string, {done: Promise<unknown>, queue?: TopicQueue, barrier?: Promise<void>}>} the last work of each busy topic */
     tails: Map<string, {
         done: Promise<unknown>;
         queue?: TopicQueue;
+        barrier?: Promise<void>;
     }>;
     pending: number;
     /** @param {Client} client */
@@ -58,7 +61,7 @@ export declare class Publisher {
     /** Starts a call unless too many are pending. @template T @param {() => Promise<T>} start @returns {Promise<T>} */
     admit<T>(start: () => Promise<T>): Promise<T>;
     /**
-     * Runs work after the earlier publishes to these topics, and before later ones.
+     * Runs work after the earlier subscriptions and the earlier publishes to these topics, and before later publishes.
      * @template T @param {string[]} topics @param {() => Promise<T>} work @param {TopicQueue} [queue] @returns {Promise<T>}
      */
     inTurn<T>(topics: string[], work: () => Promise<T>, queue?: TopicQueue): Promise<T>;

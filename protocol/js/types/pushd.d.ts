@@ -80,7 +80,7 @@ export type ClientOptions = {
     token?: string;
     /**
      * called for the first token, and when that is about to expire, is revoked or lacks
-     * a permission. "" reads public topics
+     * a permission. "" reads public topics. It is called again if it has not returned after pingMs + timeoutMs
      */
     getToken?: () => string | Promise<string>;
     /**
@@ -333,7 +333,7 @@ import type { Deferred, Immediate } from "./schedule.js";
  * @property {string|string[]} [url] one or several nodes, absolute or relative to the page; the page's own origin by default
  * @property {string} [token] sent with every request
  * @property {() => string|Promise<string>} [getToken] called for the first token, and when that is about to expire, is revoked or lacks
- *   a permission. "" reads public topics
+ *   a permission. "" reads public topics. It is called again if it has not returned after pingMs + timeoutMs
  * @property {RequestCredentials} [credentials] "include" sends cookies to other origins
  * @property {(state: State) => void} [onState] "open" while all subscriptions are
  * @property {(state: ConnectionState) => void} [onConnectionState] unlike onState, it ignores subscriptions that come and go
@@ -532,7 +532,7 @@ export declare class Client {
         signal?: AbortSignal;
     }): Promise<Presence>;
     /**
-     * Subscribes to topics and patterns until close(). T is the type of the payloads, which is not checked.
+     * Subscribes to topics and patterns until close(). Later publishes wait for it, up to timeoutMs. T is the type of the payloads, which is not checked.
      * @template [T=any] @param {string|string[]} topics @param {SubscribeOptions<T>} [options] @returns {Subscription<T>}
      */
     subscribe<T = any>(topics: string | string[], options?: SubscribeOptions<T>): Subscription<T>;

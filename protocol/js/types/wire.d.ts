@@ -14,6 +14,13 @@ export declare class PushdError extends Error {
  * @param {AbortSignal|null|undefined} signal @param {() => void} handle @returns {() => void}
  */
 export declare function onAbort(signal: AbortSignal | null | undefined, handle: () => void): () => void;
+/**
+ * Stops waiting for a result when a signal aborts. What an application supplies, such as getToken or fetch, may ignore signals.
+ * @template T @param {T | Promise<T>} result @param {AbortSignal|null|undefined} signal @returns {Promise<T>}
+ */
+export declare function abortable<T>(result: T | Promise<T>, signal: AbortSignal | null | undefined): Promise<T>;
+/** Runs an application's callback without waiting for it, and logs its failure. @param {() => unknown} run */
+export declare function runLogged(run: () => unknown): void;
 /** setTimeout for a delay that an application has chosen, which may be Infinity. @param {() => void} run @param {number} ms @returns {any} */
 export declare function startTimer(run: () => void, ms: number): any;
 /** Aborts a request that takes too long, or that is no longer wanted. */
@@ -71,6 +78,8 @@ export declare function replyError({ code, message, detail, status, retry_after_
 }): PushdError;
 /** @param {any} err */
 export declare function temporary(err: any): any;
+/** Whether a request may have changed something although it failed. @param {any} err */
+export declare function mayHaveActed(err: any): boolean;
 export declare function newID(): string;
 /** Doubles with each attempt. Chance keeps the clients of a fallen node apart. @param {number} attempt */
 export declare function backoff(attempt: number): number;
