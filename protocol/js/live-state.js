@@ -7,7 +7,7 @@ import { FUNCTION, pick, record, required, signature } from "./arguments.js";
 import { kindOf, warnOnce } from "./input.js";
 import { LIVE_OPTIONS, SUBSCRIPTION_OPTIONS } from "./live-options.js";
 import { CLIENT, FILTER_NAMES, OBSERVER, TOPICS } from "./signatures.js";
-import { backoff, sleep } from "./wire.js";
+import { TimeLimit, abortable, backoff, onAbort, runLogged, sleep } from "./wire.js";
 
 /** @import { Client, FilterOptions, PushdEvent, Subscription, Transport } from "./pushd.js" */
 
@@ -27,7 +27,7 @@ import { backoff, sleep } from "./wire.js";
 /**
  * @template S, [T=any]
  * @typedef {object} LiveOptions
- * @property {(options: {signal: AbortSignal}) => S | Promise<S>} load reads the state from your backend; retried with backoff if it throws
+ * @property {(options: {signal: AbortSignal}) => S | Promise<S>} load reads the state from your backend; retried with backoff if it throws or hangs
  * @property {(state: S, event: PushdEvent<T>) => S} reduce returns the state after an event; if it throws, the state is loaded again
  * @property {LiveInitial<S> | null} [initial] from preload; it replaces the first load
  * @property {FilterOptions["types"]} [types]
@@ -156,37 +156,49 @@ export class LiveState {
     }
   }
 
-  /** @internal @param {AbortSignal} signal @param {Subscription} subscription */
+  /**
+   * @internal Calls load until a call returns. One that is overdue has failed, but its result is still used if it is the first.
+   * @param {AbortSignal} signal @param {Subscription} subscription
+   */
   async load(signal, subscription) {
-    for (let attempt = 1; !signal.aborted; attempt++) {
+    const { pingMs, timeoutMs } = subscription.client.options, wanted = new AbortController();
+    onAbort(signal, () => wanted.abort());
+    const call = async () => {
+      const state = await this.source.load({ signal });
+      if (wanted.signal.aborted) return;
+      wanted.abort();
+      this.accept(state, subscription);
+    };
+    for (let attempt = 1; !signal.aborted && !wanted.signal.aborted; attempt++) {
+      const limit = new TimeLimit((pingMs + timeoutMs) * attempt, wanted.signal);
       try {
-        const state = await this.source.load({ signal });
-        if (signal.aborted) return;
-        const error = stateError(state, "LiveState");
-        if (error) { // another attempt would return the same
-          console.error(error);
-          this.round.abort();
-          return this.set({ status: "closed", error });
-        }
-        if (state === undefined) warnOnce("LiveState: load returned nothing; it must return the state, or null");
-        this.loaded = subscription;
-        this.set({ state, status: "live", error: undefined });
-        return;
+        await abortable(call(), limit.signal);
       } catch (error) {
-        if (!signal.aborted) this.set({ error });
-        await sleep(backoff(attempt), signal);
+        if (!wanted.signal.aborted) this.set({ error });
+        await sleep(backoff(attempt), wanted.signal);
+      } finally {
+        limit.end();
       }
     }
+  }
+
+  /** @internal @param {S} state the result of load @param {Subscription} subscription */
+  accept(state, subscription) {
+    const error = stateError(state, "LiveState");
+    if (error) { // another attempt would return the same
+      console.error(error);
+      this.round.abort();
+      return this.set({ status: "closed", error });
+    }
+    if (state === undefined) warnOnce("LiveState: load returned nothing; it must return the state, or null");
+    this.loaded = subscription;
+    this.set({ state, status: "live", error: undefined });
   }
 
   /** @internal @param {Partial<LiveSnapshot<S>>} change */
   set(change) {
     if (Object.entries(change).every(([name, value]) => value === this.snapshot[/** @type {keyof LiveSnapshot<S>} */ (name)])) return;
     this.snapshot = { ...this.snapshot, ...change };
-    try {
-      this.source.onChange?.(this.snapshot);
-    } catch (err) {
-      console.error(err);
-    }
+    runLogged(() => this.source.onChange?.(this.snapshot));
   }
 }

@@ -19,7 +19,7 @@ export type LiveInitial<S> = {
 };
 export type LiveOptions<S, T = any> = {
     /**
-     * reads the state from your backend; retried with backoff if it throws
+     * reads the state from your backend; retried with backoff if it throws or hangs
      */
     load: (options: {
         signal: AbortSignal;
