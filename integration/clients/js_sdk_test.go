@@ -55,6 +55,14 @@ func TestTheJavaScriptSDKKeepsItsWebSocketThroughStalls(t *testing.T) {
 	harness.MustRunIn(t, sdkProject(t), "node", "stalls.mjs")
 }
 
+func TestTheJavaScriptSDKKeepsOrderAndLimitsItsWaits(t *testing.T) {
+	harness.MustRunIn(t, sdkProject(t), "node", "waits.mjs")
+}
+
+func TestTheJavaScriptSDKsStateTellsTheTruth(t *testing.T) {
+	harness.MustRunIn(t, sdkProject(t), "node", "truth.mjs")
+}
+
 func TestTheJavaScriptSDKSendsAUserAgent(t *testing.T) {
 	harness.MustRunIn(t, sdkProject(t), "node", "--experimental-websocket", "user-agent.mjs")
 }
