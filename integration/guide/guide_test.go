@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -20,6 +21,7 @@ import (
 	"github.com/pushd/pushd/integration/internal/browser"
 	"github.com/pushd/pushd/integration/internal/harness"
 	"github.com/pushd/pushd/integration/internal/npm"
+	"github.com/pushd/pushd/integration/internal/proxy"
 	"github.com/pushd/pushd/integration/tool"
 )
 
@@ -28,7 +30,7 @@ import (
 //
 //	<!-- norun: REASON -->    the block is not run
 //	<!-- needs: PROGRAM -->   it is run where the program is installed
-//	<!-- file: NAME -->       it is saved, for later blocks
+//	<!-- file: NAME -->       it is saved, for later blocks; a program reaches its nodes with a round trip of 40 ms
 //	<!-- background -->       it runs until the page ends; later blocks begin when it has said something,
 //	<!-- background: CMD -->  or when CMD succeeds
 //
@@ -239,7 +241,7 @@ func (p *guidePage) block(where, lang, text string, notes map[string]string, las
 		}
 	}
 	if name, ok := notes["file"]; ok {
-		harness.WriteFile(p.t, filepath.Join(p.dir, name), p.local(text))
+		harness.WriteFile(p.t, filepath.Join(p.dir, name), p.distant(lang, p.local(text)))
 		return nil
 	}
 	var err error
@@ -267,6 +269,19 @@ func (p *guidePage) block(where, lang, text string, notes map[string]string, las
 		p.t.Errorf("%s: %v", where, err)
 	}
 	return nil
+}
+
+// distant puts a delay between a program and its nodes, which shows the races that loopback hides.
+func (p *guidePage) distant(lang, text string) string {
+	if !slices.Contains([]string{"js", "html", "go", "python"}, lang) {
+		return text
+	}
+	for port := 7340 + p.offset; port <= 7360+p.offset; port += 10 {
+		if node := fmt.Sprint("127.0.0.1:", port); strings.Contains(text, "http://"+node) {
+			text = strings.ReplaceAll(text, "http://"+node, "http://"+proxy.Delay(p.t, node))
+		}
+	}
+	return text
 }
 
 // local puts free ports in place of those that the guide names.
