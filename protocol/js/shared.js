@@ -88,7 +88,8 @@ export class SharedStream {
       try {
         await this.read(x);
       } catch (err) {
-        return x === this.current ? this.fail(asPushdError(err, base)) : undefined;
+        const needed = x === this.current || x === this.replaced && this.current?.opening.size; // its successor may be waiting for a token
+        return needed ? this.fail(asPushdError(err, base)) : undefined;
       }
       if (x !== this.current) return;
       if (this.via !== "sse") for (const reader of readers) this.deliver(reader, { polled: { probing: this.via === "longpoll" && !waitMs } }, POLLED_SIZE);

@@ -228,7 +228,7 @@ export class Subscription {
   }
 
   /** @internal Lets later publishes proceed. */
-  started() { this.starting.abort(); }
+  started() { this.starting.abort(true); } // without a reason, each call would build an exception
 
   /** @internal Shows that the connection has failed, before any wait for a handler, a token or a retry. @param {any} err */
   interrupted(err) {

@@ -104,6 +104,8 @@ for (const via of TRANSPORTS) {
     const { client, node, pass, watch } = start(t);
     node.store("a", 1);
     const stuck = watch("a", { via, after: "earliest", onEvent: never });
+    const looping = client.subscribe("a", { via, after: "earliest" });
+    looping[Symbol.asyncIterator]().next();
     await pass(1000);
     client.getToken = never;
     client.token = "";
@@ -115,7 +117,7 @@ for (const via of TRANSPORTS) {
     await pass(200);
     assert.deepEqual([done.result, later.result?.offset], [true, 1]);
     await pass(5000);
-    assert.deepEqual([earlier.error?.code, stuck.state, client.connectionState], ["no_token", "closed", "closed"]);
+    assert.deepEqual([earlier.error?.code, stuck.state, looping.state, client.connectionState], ["no_token", "closed", "closed", "closed"]);
   });
 
   test(`${via}: a handler that hangs does not hide the failure of a shared connection`, async (t) => {
@@ -129,6 +131,18 @@ for (const via of TRANSPORTS) {
     assert.deepEqual([stuck.state, client.connectionState], ["connecting", "reconnecting"]);
   });
 }
+
+test("a shared stream that dies while its successor waits for a token is reported", async (t) => {
+  const { client, network, pass, watch } = start(t), [first] = ["a", "b"].map((topic) => watch(topic, { via: "sse" }));
+  await pass(1000);
+  network.setFault("silence");
+  await pass(20000);
+  client.getToken = never;
+  client.token = "";
+  watch("c", { via: "sse" });
+  await pass(10000);
+  assert.deepEqual([first.state, client.connectionState], ["connecting", "reconnecting"]);
+});
 
 test("a subscription that never opens delays publishes once, by timeoutMs", async (t) => {
   const { client, pass, watch } = start(t, { WebSocket: class { close() {} } });
