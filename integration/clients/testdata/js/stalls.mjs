@@ -28,7 +28,9 @@ function start(t, sockets) {
   const fetch = async (_, { headers }) => {
     network.requests++;
     if (network.down) throw new TypeError("down");
-    return headers.Accept === "text/event-stream" ? new Promise(() => {}) : Response.json({ events: [], cursor: "c" });
+    if (headers.Accept !== "text/event-stream") return Response.json({ events: [], cursor: "c" });
+    const start = (stream) => stream.enqueue(new TextEncoder().encode("id: c\n\n"));
+    return new Response(new ReadableStream({ start }), { headers: { "Content-Type": "text/event-stream" } });
   };
   const client = new Client({ url: "http://127.0.0.1:1", WebSocket: FakeSocket, fetch });
   t.after(() => client.close());
