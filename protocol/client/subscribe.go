@@ -230,8 +230,12 @@ func (s *Subscription) Close() {
 	}
 	idle := !s.reading
 	s.reading = true // nobody reads any more
+	k := s.lastSocket.Swap(nil)
+	if k != nil {
+		k.interrupted.Store(true) // so that a Next that is returning leaves it open
+	}
 	s.mu.Unlock()
-	if k := s.lastSocket.Swap(nil); k != nil {
+	if k != nil {
 		k.leave()
 	}
 	if idle {

@@ -13,7 +13,7 @@ import (
 // interrupt ends the read in progress and all later ones, and closes the connection soon.
 func (k *socket) interrupt() {
 	k.interrupted.Store(true)
-	_ = k.conn.SetDeadline(time.Now())
+	_ = k.conn.SetReadDeadline(time.Now())
 	time.AfterFunc(closeGrace, k.close)
 }
 

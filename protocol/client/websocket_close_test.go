@@ -46,8 +46,8 @@ func TestOnlyCloseTellsTheServerThatTheMemberHasLeft(t *testing.T) {
 					_, _ = wsutil.ReadClientText(conn)
 					_ = wsutil.WriteServerText(conn, []byte(`{"id":1,"subscribed":{"cursor":"c"}}`))
 					var code ws.StatusCode
-					if frame, err := ws.ReadFrame(conn); err == nil && frame.Header.OpCode == ws.OpClose {
-						code, _ = ws.ParseCloseFrameData(ws.UnmaskFrame(frame).Payload)
+					if messages, err := wsutil.ReadClientMessage(conn, nil); err == nil && messages[0].OpCode == ws.OpClose {
+						code, _ = ws.ParseCloseFrameData(messages[0].Payload)
 					}
 					codes <- code
 				})
