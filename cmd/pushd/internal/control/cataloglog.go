@@ -109,9 +109,8 @@ func (l *catalogLeader) serveEntry(ctx context.Context, entry []byte) ([]byte, e
 	case bytes.Equal(entry, proveByCommit):
 		unproven = l.group.Barrier(ctx)
 	case bytes.Equal(entry, proveByHeartbeat):
-		if unproven = l.group.VerifyLeader(ctx); unproven == nil {
-			unproven = l.group.Established(ctx)
-		}
+		// Not VerifyLeader: its calls pile up while the leader stores a barrier on a slow disk, and then block the heartbeats.
+		unproven = l.group.Confirm(ctx)
 	default:
 		if err := catalog.CheckEntry(entry); err != nil {
 			return nil, protocol.BadRequest.Errorf("node %s cannot read this catalog change: %v", l.cfg.NodeName, err)
