@@ -146,7 +146,10 @@ export class LiveState {
   apply(event, subscription) {
     try {
       const { reduce } = this.source, before = /** @type {S} */ (this.snapshot.state), state = reduce(before, event);
-      if (state instanceof Promise) throw new TypeError("LiveState: reduce returned a promise; it must return the next state, without async");
+      if (state instanceof Promise) {
+        state.catch(() => {}); // an unhandled rejection would end a Node process
+        throw new TypeError("LiveState: reduce returned a promise; it must return the next state, without async");
+      }
       if (state === undefined && before !== undefined) throw new TypeError("LiveState: reduce returned nothing; it must return the next state, or null");
       subscription.cursor = event.cursor ?? subscription.cursor; // now, because onChange may read place
       this.set({ state });

@@ -20,6 +20,7 @@ import { PushdError, mayHaveActed, newID, onAbort, query, replyError, sleep } fr
  * @property {Publication} event
  * @property {(result: any, failed?: boolean) => void} settle
  * @property {number} failures of its topic's requests, since one succeeded or the call was made
+ * @property {Promise<void>} [held] the subscriptions before it, until they have taken effect
  * @property {boolean} [settled]
  * @property {boolean} [alone] a batch has rejected it, and only a request of its own returns the full error
  * @property {boolean} [renewed] a new token was fetched after the call
@@ -37,7 +38,7 @@ const MAX_BATCH_LENGTH = 1 << 18; // characters, after which a batch takes no fu
 
 /** The queues of one client. */
 export class Publisher {
-  /** @type {Map<string, {done: Promise<unknown>, queue?: TopicQueue, barrier?: Promise<void>}>} the last work of each busy topic */
+  /** @type {Map<string, {done: Promise<unknown>, queue?: TopicQueue}>} the last work of each busy topic */
   tails = new Map();
   pending = 0;
 
@@ -50,8 +51,8 @@ export class Publisher {
   /** @param {Publication} event @returns {Promise<Published>} */
   publish(event) {
     return this.admit(() => {
-      const tail = this.tails.get(event.topic), open = tail?.queue, barrier = this.barrier.wait();
-      if (open && !open.finished && open.tokens === this.client.tokens && (!barrier || barrier === tail.barrier)) return open.add(event);
+      const open = this.tails.get(event.topic)?.queue;
+      if (open && !open.finished && open.tokens === this.client.tokens) return open.add(event, this.barrier.wait());
       const queue = new TopicQueue(this.client), result = queue.add(event);
       this.inTurn([event.topic], () => queue.drain(), queue);
       return result;
@@ -122,10 +123,9 @@ export class Publisher {
    */
   inTurn(topics, work, queue) {
     const start = () => {
-      const barrier = this.barrier.wait();
-      const result = Promise.all([barrier, ...topics.map((topic) => this.tails.get(topic)?.done)]).then(work);
+      const result = Promise.all([this.barrier.wait(), ...topics.map((topic) => this.tails.get(topic)?.done)]).then(work);
       const release = () => { for (const topic of topics) if (this.tails.get(topic) === tail) this.tails.delete(topic); };
-      const tail = { done: result.then(release, release), queue, barrier };
+      const tail = { done: result.then(release, release), queue };
       for (const topic of topics) this.tails.set(topic, tail);
       return result;
     };
@@ -150,12 +150,12 @@ export class TopicQueue {
     this.tokens = client.tokens;
   }
 
-  /** @param {Publication} event @returns {Promise<Published>} */
-  add(event) {
+  /** @param {Publication} event @param {Promise<void>} [held] @returns {Promise<Published>} */
+  add(event, held) {
     return new Promise((resolve, reject) => {
       const { signal } = event, abort = () => call.settle(signal?.reason, true), detach = onAbort(signal, abort);
       /** @type {Pending} */
-      const call = { event, failures: 0, settle: (result, failed) => {
+      const call = { event, held, failures: 0, settle: (result, failed) => {
         if (call.settled) return;
         call.settled = true;
         detach();
@@ -167,6 +167,7 @@ export class TopicQueue {
       } };
       this.unsettled++;
       this.waiting.push(call);
+      held?.then(() => { call.held = undefined; });
       if (signal?.aborted) abort();
       this.flush?.();
     });
@@ -177,6 +178,11 @@ export class TopicQueue {
       const socket = this.socketFor(this.waiting[0]);
       if (socket) await this.pipeline(socket);
       if (this.finished) return;
+      const held = this.waiting.find((call) => !call.settled)?.held;
+      if (held) {
+        await held;
+        continue;
+      }
       const { calls, items } = this.take(), { token } = this.tokens;
       try {
         await this.send(calls, items);
@@ -189,9 +195,9 @@ export class TopicQueue {
   }
 
   /** The WebSocket for a call's first attempt, if one can replace the request. @param {Pending} call */
-  socketFor({ event, failures, alone }) {
+  socketFor({ event, failures, alone, held }) {
     const { client } = this;
-    if (failures || alone || !event.batchable || client.options.fetch || this.unsettled > MAX_BATCH_EVENTS) return undefined;
+    if (failures || alone || held || !event.batchable || client.options.fetch || this.unsettled > MAX_BATCH_EVENTS) return undefined;
     return [...client.sockets].find((socket) => socket.tokens === this.tokens && socket.carries(event));
   }
 
@@ -226,7 +232,7 @@ export class TopicQueue {
     for (const call of this.waiting) {
       if (!call.settled) {
         const batchable = call.event.batchable && !call.alone && this.unsettled > 1;
-        if (calls.length && (!batchable || call.event.ack !== calls[0].event.ack)) break;
+        if (calls.length && (call.held || !batchable || call.event.ack !== calls[0].event.ack)) break;
         calls.push(call);
         length += batchable ? items[items.push(call.event.item()) - 1].length : Infinity;
       }

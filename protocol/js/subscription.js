@@ -267,6 +267,7 @@ export class Subscription {
   async failed(err) {
     const { client } = this;
     if (await this.remedy(err)) return;
+    err = blameToken(err);
     this.interrupted(err);
     if (!DENIALS.includes(err?.code)) client.leave(this.base);
     if (!this.failures) this.lostAt = Date.now();
@@ -281,12 +282,11 @@ export class Subscription {
       } catch (reason) {
         if (this.lap.signal.aborted || temporary(err) && await this.remedy(reason)) return;
         forgetStalls(client);
-        err = reason;
+        err = blameToken(reason);
       }
     }
     if (this.closed) return;
     if (this.proven && err?.fromProxy) err.transient = true; // a router without a backend may return any status
-    if (err?.cause?.code === "no_token") err = err.cause; // a new token might have granted the permission
     this.report(err);
     if (!temporary(err)) {
       this.error = err;
@@ -311,7 +311,7 @@ export class Subscription {
   /** @internal Whether a failure may be that of the transport, and not of the node. @param {any} err */
   mayBeBlocked(err) {
     const throttled = err?.fromProxy && err.retryAfterMs > 0;
-    const tokenless = (err?.cause ?? err)?.code === "no_token";
+    const tokenless = err?.code === "no_token";
     if (this.works || throttled || tokenless || err?.code === "disconnected" || this.via === "poll") return false;
     if (err?.stalled && tolerateStall(this.client)) return false;
     return temporary(err) ? this.failures % this.client.nodes.length === 0 : this.via === "ws";
@@ -403,3 +403,6 @@ export class Members extends Map {
     for (const m of left) this.delete(m.id);
   }
 }
+
+/** Replaces a denial by the failure of getToken, since a new token might have granted the permission. @param {any} err */
+function blameToken(err) { return err?.cause?.code === "no_token" ? err.cause : err; }

@@ -120,15 +120,15 @@ export class Tokens {
   }
 
   /**
-   * Whether err denies a permission and there is a different token, which may grant it. If getToken fails temporarily, the
-   * denial becomes temporary too, with that failure as its cause.
+   * Whether err denies a permission and there is a different token, which may grant it. If getToken fails temporarily, that
+   * failure becomes the denial's cause.
    * @param {string} used the token before the attempt; "" if the attempt fetched its own @param {any} err
    */
   async renew(used, err) {
     if (!this.renewable || err?.code !== "forbidden" && err?.code !== "unauthorized") return false;
     used ||= this.token;
     const fresh = await (this.token === used ? this.fetch() : this.current()).catch((cause) => {
-      if (cause.temporary && err instanceof PushdError) Object.assign(err, { transient: true, cause });
+      if (cause.temporary && err instanceof PushdError) err.cause = cause;
       return used;
     });
     if (fresh === used) return false;

@@ -9,6 +9,10 @@ export type Pending = {
      * of its topic's requests, since one succeeded or the call was made
      */
     failures: number;
+    /**
+     * the subscriptions before it, until they have taken effect
+     */
+    held?: Promise<void>;
     settled?: boolean;
     /**
      * a batch has rejected it, and only a request of its own returns the full error
@@ -38,11 +42,10 @@ export type BatchFailure = {
 export declare class Publisher {
     client: Client;
     barrier: Barrier;
-    /** @type {Map<string, {done: Promise<unknown>, queue?: TopicQueue, barrier?: Promise<void>}>} the last work of each busy topic */
+    /** @type {Map<string, {done: Promise<unknown>, queue?: TopicQueue}>} the last work of each busy topic */
     tails: Map<string, {
         done: Promise<unknown>;
         queue?: TopicQueue;
-        barrier?: Promise<void>;
     }>;
     pending: number;
     /** @param {Client} client */
@@ -80,11 +83,11 @@ export declare class TopicQueue {
     flush: (() => void) | undefined;
     /** @param {Client} client */
     constructor(client: Client);
-    /** @param {Publication} event @returns {Promise<Published>} */
-    add(event: Publication): Promise<Published>;
+    /** @param {Publication} event @param {Promise<void>} [held] @returns {Promise<Published>} */
+    add(event: Publication, held?: Promise<void>): Promise<Published>;
     drain(): Promise<void>;
     /** The WebSocket for a call's first attempt, if one can replace the request. @param {Pending} call */
-    socketFor({ event, failures, alone }: Pending): Socket | undefined;
+    socketFor({ event, failures, alone, held }: Pending): Socket | undefined;
     /** Sends the leading ephemeral events, and those that follow meanwhile, until all have a reply. @param {Socket} socket */
     pipeline(socket: Socket): Promise<void>;
     /** Removes the calls of the next request from the queue. */

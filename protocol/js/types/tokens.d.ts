@@ -28,8 +28,8 @@ export declare class Tokens {
     /** Forgets an expired or revoked token; false if there is no way to get another. @param {string} used */
     drop(used: string): boolean;
     /**
-     * Whether err denies a permission and there is a different token, which may grant it. If getToken fails temporarily, the
-     * denial becomes temporary too, with that failure as its cause.
+     * Whether err denies a permission and there is a different token, which may grant it. If getToken fails temporarily, that
+     * failure becomes the denial's cause.
      * @param {string} used the token before the attempt; "" if the attempt fetched its own @param {any} err
      */
     renew(used: string, err: any): Promise<boolean>;

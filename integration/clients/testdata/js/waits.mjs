@@ -234,3 +234,29 @@ test("LiveState repeats a load that hangs, uses a late one, and survives an onCh
   assert.deepEqual(lives[1].snapshot, { state: 21, status: "live", error: undefined });
   assert(logged.mock.callCount() > 0);
 });
+
+test("publishes between subscriptions still share requests, and keep their order", async (t) => {
+  const { client, network, node, pass, watch } = start(t);
+  let requests = 0;
+  globalThis.fetch = (url, init) => {
+    if (init.method === "POST") requests++;
+    return network.fetch(url, init);
+  };
+  const numbers = [...Array(90).keys()], results = [];
+  for (const n of numbers) {
+    watch(`reply.${n}`, { via: "ws" });
+    results.push(outcome(client.publish("jobs", n)));
+  }
+  await pass(1000); // a round trip for each would take longer
+  assert.deepEqual(node.topic("jobs").events.map(({ data }) => data), numbers);
+  assert(results.every(({ result }) => result) && requests < 10, `${requests} requests`);
+});
+
+test("a denied request fails at once and permanently when getToken fails too", async (t) => {
+  const { client, pass } = start(t, { token: newToken(), getToken: () => Promise.reject(new Error("down")) });
+  const { fetch } = globalThis;
+  globalThis.fetch = (url, init) => (init.method === "POST" ? Promise.resolve(Response.json({ code: "forbidden", status: 403, detail: "no" }, { status: 403 })) : fetch(url, init));
+  const denied = outcome(client.publish("secret", 1));
+  await pass(100);
+  assert.deepEqual([denied.error?.code, denied.error?.temporary], ["forbidden", false]);
+});
