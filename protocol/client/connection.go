@@ -171,23 +171,30 @@ func (s *Subscription) skipTo(cursor string) {
 	}
 }
 
-// remedy reports whether it has removed the cause of a refusal.
-func (s *Subscription) remedy(ctx context.Context, err error) bool {
-	switch {
-	case protocol.CodeOf(err) == protocol.UpgradePending && s.proven && !s.filterLocal:
+// remedy returns nil if it has removed the cause of a refusal, and otherwise the error to go on with. For a subscription
+// that has worked, that is a failure of GetToken, since a new token might have granted the permission.
+func (s *Subscription) remedy(ctx context.Context, err error) error {
+	if protocol.CodeOf(err) == protocol.UpgradePending && s.proven && !s.filterLocal {
 		s.filterLocal = true
-	case !s.renewed && s.client.tokens().renew(ctx, s.token, err):
-		s.renewed = true
-	default:
-		return false
+		return nil
 	}
-	return true
+	if s.renewed {
+		return err
+	}
+	renewed, failure := s.client.tokens().tryRenew(ctx, s.token, err)
+	switch s.renewed = renewed; {
+	case renewed:
+		return nil
+	case failure != nil && s.proven:
+		return failure
+	}
+	return err
 }
 
 // failed decides how to go on after a failure, and waits before the next try. It
 // returns an error if there is no use in trying again.
 func (s *Subscription) failed(ctx context.Context, err error) error {
-	if s.remedy(ctx, err) {
+	if err = s.remedy(ctx, err); err == nil {
 		return nil
 	}
 	s.client.leave(s.server)
@@ -206,8 +213,10 @@ func (s *Subscription) failed(ctx context.Context, err error) error {
 			s.descend()
 			return nil
 		}
-		if !final(err) && s.remedy(ctx, pageErr) {
-			return nil
+		if !final(err) {
+			if pageErr = s.remedy(ctx, pageErr); pageErr == nil {
+				return nil
+			}
 		}
 		s.stalledAt = time.Time{} // an outage says nothing about WebSockets
 		err = pageErr

@@ -40,9 +40,10 @@ func (s *Subscription) openSSE(ctx context.Context) (source, error) {
 	v := s.query()
 	v.Set("envelope", "1")
 	// The stream outlives the ctx of the call that opens it.
-	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	running, cancelFor := context.WithCancelCause(context.WithoutCancel(ctx))
+	cancel := func() { cancelFor(nil) }
 	defer context.AfterFunc(ctx, cancel)()
-	dead := time.AfterFunc(s.client.timeout(s.failures), cancel) // until the first block
+	dead := time.AfterFunc(s.client.timeout(s.failures), func() { cancelFor(context.DeadlineExceeded) }) // until the first block
 	resp, token, err := s.client.send(running, s.server, request{
 		method: http.MethodGet, path: "/v1/events?" + v.Encode(), header: http.Header{"Accept": {"text/event-stream"}},
 	})

@@ -52,7 +52,9 @@ func (t *tokens) fetch(ctx context.Context, stale string) (string, error) {
 		case <-overdue.C:
 			return "", noToken(fmt.Errorf("GetToken has not returned after %s", t.patience))
 		case <-ctx.Done():
-			cancel()
+			if !errors.Is(context.Cause(ctx), context.DeadlineExceeded) { // the next attempt can use a late token
+				cancel()
+			}
 			return "", noToken(ctx.Err())
 		}
 	}

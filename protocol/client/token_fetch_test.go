@@ -13,6 +13,8 @@ import (
 
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
+
+	"github.com/pushd/pushd/protocol"
 )
 
 // takesGood serves subscriptions and publishes on every transport, and fails the test for any token but "good".
@@ -117,4 +119,49 @@ func TestATokenThatNoHeaderCanCarryIsReplaced(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestASlowSignInOutlastsTheAttemptThatBeganIt(t *testing.T) {
+	for _, transport := range []Transport{WebSocket, SSE, LongPoll, ShortPoll} {
+		t.Run(string(transport), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := inBubble(t, Options{GetToken: func(ctx context.Context) (string, error) {
+					sleep(ctx, time.Minute)
+					return "good", ctx.Err()
+				}}, takesGood(t))
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+				defer cancel()
+				s, err := c.Subscribe(ctx, SubscribeOptions{Topics: []string{"a"}, Transport: transport})
+				if err != nil {
+					t.Fatal(err)
+				}
+				s.Close()
+			})
+		})
+	}
+}
+
+func TestADeniedSubscriptionWaitsForGetTokenToRecover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		signIn := time.Now().Add(time.Minute)
+		var polls atomic.Int32
+		c := inBubble(t, Options{Token: "first", GetToken: func(context.Context) (string, error) {
+			if time.Now().Before(signIn) {
+				return "<html>Sign in</html>", nil
+			}
+			return "good", nil
+		}}, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case polls.Add(1) == 1:
+				_, _ = io.WriteString(w, `{"events":[],"cursor":"c"}`)
+			case r.Header.Get("Authorization") != "Bearer good":
+				refuse(w, protocol.Forbidden)
+			default:
+				_, _ = io.WriteString(w, `{"events":[{"topic":"a","offset":1,"data":1}],"cursor":"d"}`)
+			}
+		})
+		if _, err := subscribe(t, c, SubscribeOptions{Transport: ShortPoll}).Next(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
 }

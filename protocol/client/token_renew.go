@@ -45,8 +45,14 @@ func subjectOf(token string) string {
 // renew reports whether err denies a permission and there is a different token, which may
 // grant it. used is what peek returned before the attempt.
 func (t *tokens) renew(ctx context.Context, used string, err error) bool {
+	renewed, _ := t.tryRenew(ctx, used, err)
+	return renewed
+}
+
+// tryRenew is renew that also returns a failure of GetToken.
+func (t *tokens) tryRenew(ctx context.Context, used string, err error) (renewed bool, failure error) {
 	if code := protocol.CodeOf(err); err == nil || t.get == nil || code != protocol.Forbidden && code != protocol.Unauthorized {
-		return false
+		return false, nil
 	}
 	if used == "" { // the attempt has fetched its own
 		used = t.peek()
@@ -54,7 +60,7 @@ func (t *tokens) renew(ctx context.Context, used string, err error) bool {
 	ctx, cancel := context.WithTimeout(ctx, longestTimeout)
 	defer cancel()
 	fresh, err := t.fetch(ctx, used)
-	return err == nil && fresh != used
+	return err == nil && fresh != used, err
 }
 
 // accepted notes that a server has accepted a token.
