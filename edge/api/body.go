@@ -55,7 +55,7 @@ func decodeStrict(body []byte, v any, what, like string) error {
 	if err == nil {
 		d := json.NewDecoder(bytes.NewReader(body))
 		d.DisallowUnknownFields()
-		err = d.Decode(v)
+		err = wire.LocateJSONError(d.Decode(v), body, v)
 	}
 	if err != nil {
 		return protocol.BadJSON.Errorf("%s must have the form %s: %s%s", what, like, wire.DescribeJSONError(err), decodeAdvice(err, v))

@@ -56,7 +56,7 @@ func ParseHead(b []byte) (r *http.Request, n int, err error) {
 	case err != nil:
 		return nil, 0, errMalformed(err)
 	}
-	r.Close = r.Close || isAmbiguous(r, b[:n])
+	r.Close = r.Close || isAmbiguous(r, b[:n]) || r.Method == http.MethodConnect // what follows may be meant for the tunnel
 	return r, n, checkHead(r, b[:n])
 }
 

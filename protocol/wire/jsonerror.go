@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"unicode/utf8"
 
@@ -38,6 +39,9 @@ func CheckJSON(text []byte) error {
 	at, cause := len(text), syntax.Error()
 	if !strings.HasPrefix(cause, "unexpected end") {
 		at = max(0, int(syntax.Offset)-1)
+		for at > 0 && !utf8.RuneStart(text[at]) { // from Go 1.27, the offset is at the end of the character
+			at--
+		}
 		cause = cmp.Or(commonMistake(text[:at], text[at:]), cause)
 	}
 	line, column := input.Position(text, at)
@@ -70,4 +74,32 @@ func errPayloadJSON(e *protocol.Event) error {
 		return protocol.BadJSON.Errorf("content type is %s, but the payload is not valid JSON: %v", protocol.Quote(e.ContentType), err)
 	}
 	return protocol.BadJSON.Errorf("the JSON payload is nested %d levels deep, at most %d levels are allowed", nesting(e.Data), maxNesting)
+}
+
+// LocateJSONError returns the error of decoding an object into the pointer v, with the name of the member whose type is
+// wrong. From Go 1.27, encoding/json omits that name if the error comes from an UnmarshalJSON method.
+func LocateJSONError(err error, text []byte, v any) error {
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	target := reflect.TypeOf(v).Elem()
+	if !ok || target.Kind() != reflect.Struct {
+		return err
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	for start, _ := d.Token(); start == json.Delim('{') && d.More(); {
+		key, _ := d.Token()
+		name, _ := key.(string)
+		var value json.RawMessage
+		if d.Decode(&value) != nil {
+			break
+		}
+		member, _ := json.Marshal(map[string]json.RawMessage{name: value})
+		if json.Unmarshal(member, reflect.New(target).Interface()) == nil {
+			continue
+		}
+		if first, _, _ := strings.Cut(wrong.Field, "."); !strings.EqualFold(first, name) {
+			wrong.Field = strings.TrimSuffix(name+"."+wrong.Field, ".")
+		}
+		break
+	}
+	return err
 }

@@ -31,7 +31,7 @@ func parseCommand(line []byte) (c wire.Command, err error) {
 		if refusal, ok := errors.AsType[*protocol.Error](err); ok {
 			return c, refusal
 		}
-		return c, protocol.BadJSON.Errorf("the command is malformed: %s", wire.DescribeJSONError(cmp.Or(wire.CheckJSON(line), err)))
+		return c, protocol.BadJSON.Errorf("the command is malformed: %s", wire.DescribeJSONError(cmp.Or(wire.CheckJSON(line), wire.LocateJSONError(err, line, new(wire.Command)))))
 	}
 	count := 0
 	for _, set := range []bool{

@@ -19,7 +19,7 @@ const (
 )
 
 var packers = sync.Pool{New: func() any {
-	w, _ := flate.NewWriter(nil, flate.BestSpeed) // the level is valid
+	w, _ := flate.NewWriter(nil, flate.DefaultCompression) // from Go 1.27, BestSpeed does not shorten random names
 	return w
 }}
 
