@@ -21,6 +21,11 @@ import (
 // replicas returns two brokers that apply the same entries and can call each other.
 // Each has logged its policies.
 func replicas(t *testing.T, o Options, policies ...protocol.Policy) [2]*fixture {
+	return replicasOf(t, newNode, o, policies...)
+}
+
+// replicasOf is replicas with another kind of node.
+func replicasOf(t *testing.T, newNode func(testing.TB, Options) *fixture, o Options, policies ...protocol.Policy) [2]*fixture {
 	var pair [2]*fixture
 	var wires [2]*directPeers
 	for i := range pair {

@@ -66,7 +66,7 @@ func TestCompactionKeepsWhatIsRetained(t *testing.T) {
 }
 
 func TestSegmentsThatReplicasCompactDifferentlyHaveDifferentNames(t *testing.T) {
-	pair := replicas(t, Options{ScrubRate: -1})
+	pair := replicasOf(t, newNodeWithoutView, Options{ScrubRate: -1}) // one log, but different catalogs
 	for _, topic := range []string{"a", "b.x", "b.x"} {
 		size := 1
 		if topic == "a" {

@@ -16,7 +16,8 @@ const (
 // market is one webhook on several nodes, which borrow from each other as dispatchers do.
 type market struct {
 	random     *rand.Rand
-	now        time.Time
+	now        time.Time     // monotonic
+	ahead      time.Duration // of the cluster's time, which jumps
 	partitions int
 	loss       int // percent of the questions, and of the replies
 	nodes      []*trader
@@ -59,15 +60,18 @@ func newMarket(seed uint64, loss int) *market {
 	return m
 }
 
-func (m *market) allowed(n *trader) int { return n.ApplyQuota(m.partitions, m.now, m.now) }
+func (m *market) allowed(n *trader) int { return n.ApplyQuota(m.partitions, m.now.Add(m.ahead), m.now) }
 
 func (m *market) demand(n *trader) Demand {
-	return n.Demand(true, func() int { return n.waiting }, m.now)
+	return n.Demand(true, func() int { return n.waiting }, m.now.Add(m.ahead))
 }
 
 // step lets some milliseconds pass, and has a random node send and borrow.
 func (m *market) step() {
 	m.now = m.now.Add(time.Duration(m.random.IntN(8)) * time.Millisecond)
+	if m.random.IntN(500) == 0 {
+		m.ahead = time.Duration(m.random.IntN(7200)-3600) * time.Second
+	}
 	n := m.nodes[m.random.IntN(len(m.nodes))]
 	if m.random.IntN(100) == 0 {
 		n.hanging = !n.hanging
@@ -78,7 +82,7 @@ func (m *market) step() {
 	for allowed := m.allowed(n); n.waiting > 0 && n.inFlight < allowed && n.RateAllowsAt() == 0; n.waiting-- {
 		n.bucket.use()
 		n.inFlight++
-		n.quota.notePeak(n.inFlight, m.now)
+		n.quota.notePeak(n.inFlight, m.now.Add(m.ahead))
 	}
 	m.borrow(n)
 }

@@ -2,7 +2,8 @@
 // the response. It knows no partitions, readers or retries. DESIGN.md has the reasons.
 //
 // [Sender.Deliver] sends an attempt of an event, [Sender.SendOnce] a test or a resend, and a [Handshake] asks an endpoint
-// whether it wants events. Each takes a [Destination], which has the URL and the secrets, and returns a [Result].
+// whether it wants events. Each takes a [Destination], which has the URL and the secrets. The first two return a [Result],
+// and a handshake a [Consent].
 //
 // # Invariants
 //
