@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -96,7 +97,7 @@ func LocateJSONError(err error, text []byte, v any) error {
 		if json.Unmarshal(member, reflect.New(target).Interface()) == nil {
 			continue
 		}
-		if first, _, _ := strings.Cut(wrong.Field, "."); !strings.EqualFold(first, name) {
+		if !slices.Contains(strings.Split(strings.ToLower(wrong.Field), "."), strings.ToLower(name)) {
 			wrong.Field = strings.TrimSuffix(name+"."+wrong.Field, ".")
 		}
 		break

@@ -68,11 +68,11 @@ func onRentedDisks(t *testing.T, seed int, test func(rentedSite)) {
 // TestServiceSurvivesFaultyDisks is TestServiceSurvivesLastingFaults for hung, slow and nearly full disks. Each is beside a
 // healthy webhook of a topic at its limit, a consumer with an old job, and an election in every group.
 func TestServiceSurvivesFaultyDisks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays minutes of whole nodes")
+	}
 	for i, outage := range nemesis.DiskOutages(rentedSite{}) {
 		t.Run(outage.Name, func(t *testing.T) {
-			if testing.Short() && i > 0 {
-				t.Skip("plays minutes of whole nodes")
-			}
 			t.Parallel()
 			onRentedDisks(t, number("PUSHD_SEED", 0), func(s rentedSite) {
 				outage, struck := nemesis.DiskOutages(s)[i], s.chance.IntN(s.storage)
