@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/internal/replica"
@@ -33,13 +34,13 @@ type batcher struct {
 
 // duties is the state of the entries that a leader proposes on its own.
 type duties struct {
-	sendingTime   atomic.Bool  // an entry that tells the time is under way
-	trimming      atomic.Bool  // [Broker.logTrims] is under way
-	measuring     atomic.Bool  // [Broker.measureBacklogs] is under way
-	publishingDue atomic.Bool  // [batcher.publishDue] is running
-	restoredAt    atomic.Int64 // when this node last proposed a part of a backup, in nanoseconds since 1970
-	needsHolds    atomic.Bool  // a restore exceeds the default limits, which must spare its events
-	maintaining   atomic.Bool  // [Retention.maintain] is running
+	sendingTime   atomic.Bool               // an entry that tells the time is under way
+	trimming      atomic.Bool               // [Broker.logTrims] is under way
+	measuring     atomic.Pointer[time.Time] // since when [Broker.measureBacklogs] is under way; nil: it is not
+	publishingDue atomic.Bool               // [batcher.publishDue] is running
+	restoredAt    atomic.Int64              // when this node last proposed a part of a backup, in nanoseconds since 1970
+	needsHolds    atomic.Bool               // a restore exceeds the default limits, which must spare its events
+	maintaining   atomic.Bool               // [Retention.maintain] is running
 	compared      atomic.Pointer[comparison]
 	proposing     chan struct{} // capacity 1: held while the leader decides on a change of policies and proposes it
 }
@@ -82,7 +83,7 @@ func (b *Broker) servePublish(ctx context.Context, req []byte) ([]byte, error) {
 // submit stores a batch and returns the result of each proposal. The end of ctx does not affect other batches. The
 // caller must not change the batch any more.
 func (b *batcher) submit(ctx context.Context, s *submission) ([]command.Result, error) {
-	noteSpace(b.partition, b.log) // the bounds of backlogs depend on it
+	b.pace(ctx, len(s.proposals))
 	if err := b.awaitHandOver(ctx, b.log.Writable()); err != nil {
 		return nil, err
 	}

@@ -1,14 +1,19 @@
 package broker
 
 import (
+	"context"
 	"time"
 
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/broker/internal/space"
 )
 
 // measureRest is how many times as long as it took a measurement of backlogs is used.
 const measureRest = 20
+
+// measurePatience is how long publishes wait for a new leader's first measurement.
+const measurePatience = 250 * time.Millisecond
 
 // QuorumDiskLog is a [DiskLog] that knows the disks of the other replicas. With any other, the local disk stands for all.
 type QuorumDiskLog interface {
@@ -37,12 +42,38 @@ func (b *Broker) measureBacklogs(p *replica.Replica) {
 		p.NoteHeld(nil)
 		return
 	}
-	if here.measuring.CompareAndSwap(false, true) {
+	if began := time.Now(); here.measuring.CompareAndSwap(nil, &began) {
 		b.spawn(func() {
-			defer here.measuring.Store(false)
-			began := time.Now()
+			defer here.measuring.Store(nil)
 			p.NoteHeld(p.MeasureHeld(b.running))
 			Pause(b.running, max(2*trimPeriod, measureRest*time.Since(began)))
 		})
+	}
+}
+
+// pace precedes a write of some bytes. On a short disk, it gives the backlogs time to give way.
+func (b *batcher) pace(ctx context.Context, bytes int) {
+	noteSpace(b.partition, b.log) // the bounds of backlogs depend on it too
+	b.awaitMeasurement(ctx)
+	if delay := b.partition.WriteDelay(bytes); delay > 0 {
+		sleep.For(ctx, delay)
+	}
+}
+
+// awaitMeasurement lets a new leader learn which backlogs are large, where that decides about refusals. Otherwise a stuck
+// consumer would accept more jobs after every election. A longer measurement refuses nothing until it ends.
+func (b *batcher) awaitMeasurement(ctx context.Context) {
+	unknown := func() bool {
+		s := b.partition.Space()
+		return s.Level == space.Tight && s.Held == nil
+	}
+	if !unknown() {
+		return
+	}
+	b.broker.measureBacklogs(b.partition)
+	for began := b.measuring.Load(); began != nil && time.Since(*began) < measurePatience && unknown(); {
+		if !sleep.For(ctx, time.Millisecond) {
+			return
+		}
 	}
 }

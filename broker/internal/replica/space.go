@@ -63,6 +63,13 @@ func (p *Replica) Space() Space {
 	return Space{space.Decide(p.space.pressure, partitions), p.space.held}
 }
 
+// WriteDelay is [space.Pressure.Delay] for the latest measurement.
+func (p *Replica) WriteDelay(bytes int) time.Duration {
+	p.space.mu.Lock()
+	defer p.space.mu.Unlock()
+	return p.space.pressure.Delay(bytes)
+}
+
 // NoteHeld sets [Space.Held].
 func (p *Replica) NoteHeld(held map[string]uint64) {
 	p.space.mu.Lock()

@@ -32,13 +32,13 @@ func LevelOf(free, minimum int64) Level {
 // Pressure is how short of space a partition is, and for how long it has been. The zero value is ample.
 type Pressure struct {
 	Level                   Level
-	Minimum                 int64         // bytes
+	Free, Minimum           int64         // bytes
 	ShortFor, NearlyFullFor time.Duration // at that level or a worse one, without interruption
 }
 
 // After returns the pressure at the next measurement.
 func (p Pressure) After(elapsed time.Duration, free, minimum int64) Pressure {
-	next := Pressure{Level: LevelOf(free, minimum), Minimum: minimum}
+	next := Pressure{Level: LevelOf(free, minimum), Free: free, Minimum: minimum}
 	if min(p.Level, next.Level) >= Short {
 		next.ShortFor = p.ShortFor + elapsed
 	}
@@ -46,4 +46,19 @@ func (p Pressure) After(elapsed time.Duration, free, minimum int64) Pressure {
 		next.NearlyFullFor = p.NearlyFullFor + elapsed
 	}
 	return next
+}
+
+const (
+	paceHorizon = 20 * time.Second       // for which the space above the minimum has to last; cuts take less
+	maxDelay    = 750 * time.Millisecond // of one write
+)
+
+// Delay returns how long a write of some bytes waits on a short disk, so that a burst cannot fill it before backlogs have
+// given way. The wait is in proportion to the write's share of the space above the minimum, so small writes do not notice it.
+func (p Pressure) Delay(bytes int) time.Duration {
+	if p.Level < Short || p.Level == Full {
+		return 0
+	}
+	share := float64(bytes) / float64(p.Free-p.Minimum+1)
+	return time.Duration(min(share*float64(paceHorizon), float64(maxDelay))).Truncate(time.Millisecond)
 }

@@ -52,3 +52,21 @@ func TestLargeDeadLettersShareWhatSmallOnesLeave(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyLargeWritesWaitOnAShortDisk(t *testing.T) {
+	for _, c := range []struct {
+		free  int64
+		bytes int
+		want  time.Duration
+	}{
+		{2 * minimum, 1 << 20, 0},
+		{minimum + minimum/4, 10 << 10, 0},
+		{minimum + minimum/4, 1 << 20, 78 * time.Millisecond},
+		{minimum, 1 << 20, maxDelay},
+		{minimum - 1, 1 << 20, 0}, // it is refused
+	} {
+		if got := lasting(time.Hour, c.free).Delay(c.bytes); got != c.want {
+			t.Errorf("%d bytes with %d free: got %v, want %v", c.bytes, c.free, got, c.want)
+		}
+	}
+}
