@@ -104,7 +104,7 @@ type WebhookLag struct {
 	OldestMS int64  `json:"oldest_ms"` // age of the oldest one
 }
 
-// WebhookStats count deliveries since the nodes that make them started.
+// WebhookStats count a webhook's deliveries. They survive restarts, but lack the part of a node that is down or removed.
 type WebhookStats struct {
 	Attempts  uint64 `json:"attempts"`
 	Delivered uint64 `json:"delivered"` // answered 2xx
@@ -152,7 +152,7 @@ type WebhookAttemptQuery struct {
 // WebhookAttempts is the answer to GET /v1/webhooks/{id}/attempts, newest first.
 type WebhookAttempts struct {
 	Attempts   []WebhookAttempt `json:"attempts"`
-	Incomplete bool             `json:"incomplete,omitempty"` // a node did not respond, so its attempts are missing
+	Incomplete bool             `json:"incomplete,omitempty"` // attempts may be missing: a node did not respond, or lost some in this page's period
 }
 
 // WebhookTest is the answer to POST /v1/webhooks/{id}/test and …/resend.

@@ -1,7 +1,8 @@
 // Package datadir opens a node's data directory: it locks it, and knows whose data it is. Both the node that runs on it and
 // the commands for stopped nodes use it.
 //
-// What else lies in it belongs to others: wal and raft to package raftstore, part to package broker.
+// What else lies in it belongs to others: wal and raft to package raftstore, part to package broker, webhook-attempts.log to
+// package webhook.
 package datadir
 
 import (
@@ -74,8 +75,9 @@ type Refusal struct {
 // Dir is an open data directory, locked against other processes. NodeID never changes. Goroutines that share a Dir
 // access the other fields of its Identity through [Dir.Current] and [Dir.Update].
 type Dir struct {
-	Path string
-	lock *os.File
+	Path      string
+	lock      *os.File
+	wasMember bool
 
 	saving sync.Mutex // guards Identity and its file
 	Identity
@@ -97,8 +99,12 @@ func Open(path string) (*Dir, error) {
 		_ = lock.Close()
 		return nil, err
 	}
+	d.wasMember = d.ClusterID != ""
 	return d, nil
 }
+
+// WasMember reports whether the node already belonged to a cluster when the directory was opened.
+func (d *Dir) WasMember() bool { return d.wasMember }
 
 // OpenExisting opens a data directory, and makes none.
 func OpenExisting(path string) (*Dir, error) {

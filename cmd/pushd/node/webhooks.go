@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"net"
 	"net/netip"
 	"os"
@@ -25,7 +26,11 @@ import (
 	"github.com/pushd/pushd/protocol/internode"
 )
 
-const webhookKeyFile = "webhook.key" // in the data directory; the same at every node
+// Files in the data directory.
+const (
+	webhookKeyFile     = "webhook.key" // the same at every node
+	webhookHistoryFile = "webhook-attempts.log"
+)
 
 // webhooks connects package webhook to the node. The key that encrypts secrets
 // is in a file of its own, so that logs and snapshots do not contain it.
@@ -57,9 +62,19 @@ func (n *Node) openWebhooks(run context.Context) error {
 		Proxy: n.cfg.WebhookProxy, Origin: n.cfg.WebhookOrigin, AllowHosts: n.cfg.WebhookAllowHosts, Formats: n.pusher.webhookFormats(),
 		AllowPrivate: n.cfg.WebhookAllowPrivate, AllowHTTP: n.cfg.WebhookAllowHTTP, NoVerify: n.cfg.WebhookNoVerify, Now: n.clock.Now,
 		Connections: n.cfg.outboundConnections(), AskStorage: w.askStorage,
+		HistoryFile: n.dir.File(webhookHistoryFile), Restarted: n.dir.WasMember(), SpareBytes: w.spareBytes,
 	})
 	n.wg.Go(func() { w.keepKey(run) })
 	return nil
+}
+
+// spareBytes returns the free disk space above the minimum that events need.
+func (w *webhooks) spareBytes() int64 {
+	s := w.n.control.StoreStats()
+	if s.MinFree == 0 { // the file system cannot tell
+		return math.MaxInt64
+	}
+	return s.Free - s.MinFree
 }
 
 // trustedEndpoints reads additional certificate authorities for webhook

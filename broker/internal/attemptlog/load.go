@@ -1,0 +1,83 @@
+package attemptlog
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// contents is what a start finds.
+type contents struct {
+	table   *table
+	lost    int64 // the loss that an earlier start recorded
+	whole   bool  // nothing is missing since then
+	damaged bool  // some bytes were unreadable
+	file    *file // open for appending; nil: it has to be written anew
+}
+
+// load reads the file. After an error, which may be temporary, no attempt has left the file.
+func load(path string, expected bool) (*contents, error) {
+	c := &contents{table: newTable()}
+	_ = os.Remove(path + rewriteSuffix) // if it stays, the next rewrite replaces it
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		c.whole = !expected
+		return c, nil
+	} else if err != nil {
+		return nil, err
+	}
+	if err = c.read(f); err == nil {
+		return c, nil
+	}
+	_ = f.Close()
+	if errors.Is(err, errDamaged) { // without a version, no record can be trusted
+		c.damaged = true
+		return c, nil
+	}
+	return nil, err
+}
+
+func (c *contents) read(f *os.File) error {
+	header := make([]byte, headerSize)
+	n, _ := f.ReadAt(header, 0) // an unreadable header is a damaged one
+	if err := checkHeader(header[:n]); err != nil {
+		return err
+	}
+	size, closed, err := reopen(f)
+	if err != nil {
+		return err
+	}
+	body := size - int64(headerSize)
+	intact := readRecords(io.NewSectionReader(f, int64(headerSize), body), body, c.apply)
+	c.table.takeChanges()
+	c.whole, c.damaged, c.file = closed && intact, !intact, &file{f: f, size: size}
+	return nil
+}
+
+// reopen removes the record that ends a closed file, so that the next start notices a crash from here on. It comes before
+// the slower reading, and needs no free space.
+func reopen(f *os.File) (size int64, closed bool, err error) {
+	info, err := f.Stat()
+	if err != nil {
+		return 0, false, err
+	}
+	want := appendRecord(nil, &record{kind: kindClosed})
+	end, size := make([]byte, len(want)), info.Size()-int64(len(want))
+	if _, err := f.ReadAt(end, size); err != nil || size < int64(headerSize) || !bytes.Equal(end, want) {
+		return info.Size(), false, nil
+	}
+	return size, true, errors.Join(f.Truncate(size), f.Sync())
+}
+
+func (c *contents) apply(r *record) {
+	switch r.kind {
+	case kindLoss:
+		c.lost = r.lost
+	case kindAttempts:
+		h := c.table.change(r.key)
+		h.totals = r.totals
+		c.table.add(h, r.url, r.attempts)
+	}
+}
