@@ -162,6 +162,8 @@ type WebhookTest struct {
 	Error      string `json:"error"`
 	DurationMS int64  `json:"duration_ms"`
 	Body       string `json:"body"` // the beginning of the endpoint's answer
+
+	Warning string `json:"warning,omitempty"` // after a success: why the webhook's events still wait
 }
 
 // WebhookSecret is the body of POST /v1/webhooks/{id}/rotate-secret.

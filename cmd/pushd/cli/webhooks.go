@@ -211,6 +211,7 @@ func printWebhook(p *printer, w protocol.Webhook, err error) error {
 		{"reason", w.StateReason},
 		{"lag", describeLag(w.Lag)},
 		{"last error", w.LastError},
+		{"totals", fmt.Sprintf("%d delivered, %s, %d dead-lettered", w.Stats.Delivered, counted(w.Stats.Failed, "failed attempt"), w.Stats.Dead)},
 		{"verify", fmt.Sprint(w.Verify == nil || *w.Verify)},
 		{"ordering", w.Ordering},
 		{"format", w.Format},
@@ -226,7 +227,7 @@ func printWebhook(p *printer, w protocol.Webhook, err error) error {
 
 func testWebhook(c *cli.Context, cl *client.Client, p *printer, id string) error {
 	t, err := cl.Admin().TestWebhook(c.Context, id)
-	return printTest(p, t, err)
+	return printTest(c, p, t, err)
 }
 
 func resendWebhook(c *cli.Context, cl *client.Client, p *printer, id string) error {
@@ -234,17 +235,20 @@ func resendWebhook(c *cli.Context, cl *client.Client, p *printer, id string) err
 		return usage.New("name the event with --topic and --offset; 'pushctl webhooks attempts' lists both", usage.HelpFor(c))
 	}
 	t, err := cl.Admin().ResendWebhook(c.Context, id, c.String("topic"), c.Uint64("offset"))
-	return printTest(p, t, err)
+	return printTest(c, p, t, err)
 }
 
 // printTest prints how a single request to an endpoint went.
-func printTest(p *printer, t protocol.WebhookTest, err error) error {
+func printTest(c *cli.Context, p *printer, t protocol.WebhookTest, err error) error {
 	if err != nil {
 		return err
 	}
 	err = list(p, t, []protocol.WebhookTest{t}, []string{"STATUS", "DURATION", "ERROR", "RESPONSE"}, func(t protocol.WebhookTest) []string {
 		return []string{statusOf(t.Status), fmt.Sprint(t.DurationMS, " ms"), orDash(t.Error), orDash(excerpt(p, t.Body))}
 	})
+	if t.Warning != "" {
+		warnf(c, "%s", input.EscapeLine(t.Warning))
+	}
 	if err == nil && !t.Delivered {
 		return fmt.Errorf("the endpoint did not return 2xx: %s", input.EscapeLine(t.Error))
 	}
@@ -268,7 +272,7 @@ func listAttempts(c *cli.Context, cl *client.Client, p *printer, id string) erro
 		return err
 	}
 	if all.Incomplete {
-		warnf(c, "the list excludes the attempts of a node that did not respond")
+		warnf(c, "attempts may be missing: a node did not respond, or lost some in a crash or upgrade")
 	}
 	return list(p, all, all.Attempts, []string{"TIME", "TOPIC", "OFFSET", "ATTEMPT", "STATUS", "DURATION", "ERROR", "RESPONSE"}, func(a protocol.WebhookAttempt) []string {
 		return []string{
