@@ -1,21 +1,15 @@
 // The console's entry: it shows the page that the address names after "#", such as #/topics/orders.eu.
 import { changeToken, client, failure, h, put, useToken } from "./page.js";
 
-const PAGES = [
-  ["", "Overview", "./overview.js"],
-  ["topics", "Topics", "./topics.js"],
-  ["policies", "Policies", "./policies.js"],
-  ["webhooks", "Webhooks", "./webhooks.js"],
-  ["sources", "Sources", "./sources.js"],
-  ["consumers", "Consumers", "./consumers.js"],
-  ["connections", "Connections", "./connections.js"],
-  ["rejections", "Rejections", "./rejections.js"],
-  ["presence", "Presence", "./presence.js"],
-  ["pusher", "Pusher apps", "./pusher.js"],
-  ["cluster", "Cluster", "./cluster.js"],
-  ["tokens", "Tokens", "./tokens.js"],
-  ["revocations", "Revocations", "./revocations.js"],
-];
+/** @type {Record<string, [path: string, title: string, module: string][]>} the pages, by their group in the menu */
+const GROUPS = {
+  Status: [["", "Overview", "./overview.js"], ["cluster", "Cluster", "./cluster.js"]],
+  Events: [["topics", "Topics", "./topics.js"], ["policies", "Policies", "./policies.js"], ["sources", "Sources", "./sources.js"]],
+  Delivery: [["webhooks", "Webhooks", "./webhooks.js"], ["consumers", "Consumers", "./consumers.js"]],
+  Clients: [["connections", "Connections", "./connections.js"], ["rejections", "Rejections", "./rejections.js"], ["presence", "Presence", "./presence.js"], ["pusher", "Pusher apps", "./pusher.js"]],
+  Access: [["tokens", "Tokens", "./tokens.js"], ["revocations", "Revocations", "./revocations.js"]],
+};
+const PAGES = Object.values(GROUPS).flat();
 const main = document.getElementById("main");
 let leaving = new AbortController(); // ends what the page in view does
 
@@ -58,7 +52,8 @@ async function offerPusher() {
   }
 }
 
-put(document.getElementById("nav"), ...PAGES.map(([path, title]) => h("a", { href: "#/" + path, hidden: path === "pusher" }, title)));
+put(document.getElementById("nav"), Object.entries(GROUPS).map(([group, pages]) =>
+  h("div", { role: "group", "aria-label": group }, pages.map(([path, title]) => h("a", { href: "#/" + path, hidden: path === "pusher" }, title)))));
 addEventListener("tokenchange", offerPusher);
 document.getElementById("use-token").addEventListener("click", async () => {
   if (client.token) useToken("");

@@ -41,18 +41,18 @@ export const isFailing = (w) => w.state === "active" && w.state_reason !== "";
 /** @param {Webhook} w @param {number} now Unix milliseconds @returns {Finding|undefined} */
 export function webhookFinding(w, now) {
   const reason = w.state === "verifying" ? "" : w.state_reason; // it would repeat the remedy
-  /** @param {Finding["level"]} level @param {string} what @param {string} remedy @returns {Finding} */
-  const finding = (level, what, remedy) => ({
-    level, remedy, title: `Webhook ${what}: ${w.url}`, href: "#/webhooks/" + encodeURIComponent(w.id),
+  /** @param {string} what @param {string} remedy @returns {Finding} never an error: a service with many customers always has a broken endpoint */
+  const finding = (what, remedy) => ({
+    level: "warn", remedy, title: `Webhook ${what}: ${w.url}`, href: "#/webhooks/" + encodeURIComponent(w.id),
     detail: [reason && `Reason: ${reason}.`, !reason.includes(w.last_error) && `Last error: ${w.last_error.replace(/^\S+Z /, "")}`].filter(Boolean).join(" "),
-    impact: `${count(w.lag.events, "event")} waiting, ${count(w.stats.dead, "event")} dead-lettered since node start. Waiting events are dead-lettered when their retries or retention run out.`,
+    impact: `${count(w.lag.events, "event")} waiting, ${count(w.stats.dead, "event")} dead-lettered in total. Waiting events are dead-lettered when their retries or retention run out.`,
   });
-  if (w.state === "disabled") return finding("bad", "disabled", "Fix the endpoint and resume the webhook, or delete it.");
-  if (isFailing(w)) return finding("bad", "failing", "Fix the cause shown above. Retries continue automatically, and Retry now skips their backoff. Use Redeliver for dead letters.");
-  if (w.state === "verifying" && w.last_error) return finding("warn", "not verified", `Have the endpoint echo the challenge, or skip verification with \`pushctl webhooks update ${w.id} --no-verify\`.`);
-  if (w.state === "paused") return w.lag.events ? finding("warn", "paused with a backlog", "Resume the webhook, or delete it.") : undefined;
+  if (w.state === "disabled") return finding("disabled", "Fix the endpoint and resume the webhook, or delete it.");
+  if (isFailing(w)) return finding("failing", "Fix the cause shown above. Retries continue automatically, and Retry now skips their backoff. Use Redeliver for dead letters.");
+  if (w.state === "verifying" && w.last_error) return finding("not verified", `Have the endpoint echo the challenge, or skip verification with \`pushctl webhooks update ${w.id} --no-verify\`.`);
+  if (w.state === "paused") return w.lag.events ? finding("paused with a backlog", "Resume the webhook, or delete it.") : undefined;
   const recent = now - Date.parse(w.last_error.split(" ")[0]) < RECENT_MS;
-  return recent && (w.stats.dead || w.lag.events) ? finding("warn", "had recent failures", "Check its failed attempts and dead letters.") : undefined;
+  return recent && (w.stats.dead || w.lag.events) ? finding("had recent failures", "Check its failed attempts and dead letters.") : undefined;
 }
 
 /** Orders errors before warnings, and those before notices. @param {Finding} a @param {Finding} b */
@@ -60,22 +60,26 @@ export const bySeverity = (a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.l
 
 /** Returns at most one finding, so that customers' endpoints cannot crowd out the rest. @param {Webhook[]} webhooks @param {number} now Unix milliseconds @returns {Finding[]} */
 export function webhookFindings(webhooks, now) {
-  const findings = webhooks.flatMap((w) => webhookFinding(w, now) ?? []).sort(bySeverity);
+  const broken = (/** @type {Webhook} */ w) => Number(w.state === "disabled" || isFailing(w));
+  const findings = [...webhooks].sort((a, b) => broken(b) - broken(a)).flatMap((w) => webhookFinding(w, now) ?? []);
   if (findings.length < 2) return findings;
   const problems = findings.slice(0, MAX_WEBHOOK_FINDINGS).map((f) => f.title);
   if (findings.length > problems.length) problems.push(`And ${count(findings.length - problems.length, "other")}.`);
   return [{
-    level: findings[0].level, title: `${count(findings.length, "webhook")} need attention`, href: "#/webhooks?show=unhealthy", problems,
+    level: "warn", title: `${count(findings.length, "webhook")} need attention`, href: "#/webhooks?show=unhealthy", problems,
     remedy: "Open each webhook to see its error and backlog. Once its endpoint works, use Retry now or Resume.",
   }];
 }
+
+/** @param {Consumer} c */
+const hasOnlyLongJobs = (c) => c.lag.events <= c.leased && c.state_reason.includes("has been leased for");
 
 /** A consumer has a state reason only while its events are stuck, wait at a limit, fill a topic or approach retention. @param {Consumer[]} consumers @returns {Finding[]} */
 export function consumerFindings(consumers) {
   const behind = consumers.filter((c) => c.state_reason), rest = behind.splice(MAX_WEBHOOK_FINDINGS);
   /** @type {Finding[]} */
   const findings = behind.map((c) => ({
-    level: "warn", title: `Consumer is behind: ${c.name}`, href: "#/consumers/" + encodeURIComponent(c.name), detail: `Reason: ${c.state_reason}.`,
+    level: "warn", title: `${hasOnlyLongJobs(c) ? "A job is running long" : "Consumer is behind"}: ${c.name}`, href: "#/consumers/" + encodeURIComponent(c.name), detail: `Reason: ${c.state_reason}.`,
     impact: `${count(Math.max(c.lag.events - c.leased, 0), "event")} waiting, ${count(c.leased, "event")} leased. A topic that fills with unfinished events refuses publishes, or drops the oldest.`,
     remedy: "Open the consumer to see each event's worker and error. Restart, fix or add workers, or delete the consumer if it is unused.",
   }));

@@ -14,7 +14,7 @@ const CHECKS = {
   },
   async Webhooks(signal) {
     const { items, next } = await scan("webhooks", new URLSearchParams(), Boolean, Infinity, signal);
-    return { findings: webhookFindings(items, Date.now()), note: next && `Only the first ${number(items.length)} webhooks were checked.` };
+    return { findings: [], endpoints: webhookFindings(items, Date.now()), note: next && `Only the first ${number(items.length)} webhooks were checked.` };
   },
   async Consumers(signal) {
     const { items, next } = await scan("consumers", new URLSearchParams(), Boolean, Infinity, signal);
@@ -35,13 +35,14 @@ function findingCard({ level, title, detail, problems = [], impact, remedy, href
     remedy && h("p", {}, h("b", {}, "Remedy: "), remedy.split("`").map((part, i) => (i % 2 ? h("code", {}, part) : part))));
 }
 
-/** The cluster's verdict, then the other findings. A report without findings is a check that is pending or has failed. */
+/** The cluster's verdict, its other findings and warnings, and last the webhooks' endpoints. A report without findings is a check that is pending or has failed. */
 function summary(status, reports) {
   const [trouble] = clusterFindings(status), findings = reports.flatMap((r) => r.findings ?? []).sort(bySeverity);
+  const endpoints = reports.flatMap((r) => r.endpoints ?? []);
   const size = `${count(status.nodes.filter((n) => n.state !== "left").length, "node")}, ${count(status.partitions.length, "partition")} with ${count(Math.min(...status.partitions.map((p) => p.replicas.length)), "replica")} each.`;
-  const clear = !findings.length && reports.every((r) => r.findings) ? h("p.health.good", {}, `Healthy. ${size}`) : h("p.health.off", {}, `Nodes and partitions are healthy. ${size}`);
+  const clear = !findings.length && !endpoints.length && reports.every((r) => r.findings) ? h("p.health.good", {}, `Healthy. ${size}`) : h("p.health.off", {}, `Nodes and partitions are healthy. ${size}`);
   const warnings = otherWarnings(status.health?.warnings ?? [], reports.flatMap((r) => r.consumers ?? []));
-  return [trouble ? findingCard(trouble) : clear, ...findings.map(findingCard), ...warnings.map((text) => h("p.quiet", {}, `Warning: ${text}`))];
+  return [trouble ? findingCard(trouble) : clear, ...findings.map(findingCard), ...warnings.map((text) => h("p.finding.warn", {}, `Warning: ${text}`)), ...endpoints.map(findingCard)];
 }
 
 /** One square for each partition of which the node has a replica. */

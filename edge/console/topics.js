@@ -2,6 +2,7 @@
 import { api, ask, badge, button, bytes, count, facts, h, notify, number, put, repeat } from "./page.js";
 import { publish } from "./live.js";
 import { describeLimits, editPolicy } from "./policies.js";
+import { scheduledSection } from "./scheduled.js";
 import { tailSection } from "./tailview.js";
 import { listTopics } from "./topiclist.js";
 
@@ -26,7 +27,7 @@ function showTopic(main, topic, query, signal) {
     }
   };
   put(publisher, !topic.startsWith("$") && publish(topic, load));
-  put(main, h("h1", {}, topic), top, publisher, tail);
+  put(main, h("h1", {}, topic), top, publisher, !topic.startsWith("$") && scheduledSection(topic, signal), tail);
   repeat(signal, 3000, top, load);
 }
 

@@ -1,15 +1,16 @@
 // Webhooks: the list, and one webhook with its attempts.
-import { api, ask, badge, button, duration, facts, field, h, notify, number, pager, put, repeat, table, topicLink, when } from "./page.js";
-import { deadLetters, deleteButton, eventLink, repeatButtons, waiting } from "./delivery.js";
+import { api, ask, badge, button, count, facts, field, h, notify, number, pager, put, repeat, table, topicLink, when } from "./page.js";
+import { attemptsSection, report } from "./attempts.js";
+import { deadLetters, deleteButton, repeatButtons, waiting } from "./delivery.js";
 import { isFailing, webhookFinding } from "./health.js";
+import { menu, openMenu } from "./menu.js";
 import { rowLimit, scan } from "./scan.js";
 
 const LEVELS = { active: "good", verifying: "warn", paused: "off", disabled: "bad" };
 const FORMATS = [["standard", "Standard Webhooks"], ["cloudevents", "CloudEvents"], ["envelope", "pushd envelope"], ["pusher", "Pusher"]];
-const SHORT_RESPONSE = 40; // characters
 
 export function show(main, { item, query, signal }) {
-  return item ? showWebhook(main, item, signal) : listWebhooks(main, query, signal);
+  return item ? showWebhook(main, item, query, signal) : listWebhooks(main, query, signal);
 }
 
 function listWebhooks(main, query, signal) {
@@ -60,63 +61,44 @@ async function add() {
 const showSecret = (secret) => ask({ title: "Signing secret", cancel: "", action: "Done",
   text: [h("p", {}, "Your endpoint verifies signatures with this secret. Store it now: it is shown only once."), h("pre", { tabindex: "0" }, secret)] });
 
-function showWebhook(main, id, signal) {
-  const top = h("div"), attempts = h("div"), dead = h("div"), path = "/v1/webhooks/" + encodeURIComponent(id);
-  const failed = h("input", { type: "checkbox", onchange: () => load().catch((err) => notify(err.message, true)) });
-  const title = h("h1", {}, "Webhook"), expanded = new Set();
-  put(main, title, top, h("section", {}, h("h2", {}, "Latest attempts"), h("label.check", {}, failed, "Failed only"), attempts), dead);
+/** @param {HTMLElement} main @param {string} id @param {URLSearchParams} query @param {AbortSignal} signal */
+function showWebhook(main, id, query, signal) {
+  const title = h("h1", {}, "Webhook"), top = h("div"), dead = h("div"), path = "/v1/webhooks/" + encodeURIComponent(id);
+  put(main, title, top, attemptsSection(id, query, signal), dead);
   const load = async () => {
-    const [w, tried] = await Promise.all([api(path, { signal }), api(`${path}/attempts?limit=50${failed.checked ? "&failed=1" : ""}`, { signal })]);
+    const w = await api(path, { signal });
     title.textContent = w.url;
-    put(top, ...describe(w, path, load));
-    put(attempts, tried.incomplete && h("p.quiet", {}, "Excludes a node that did not respond."), table("Attempts", ["Status", "Event", "Attempt", "Time", "Duration", "Earliest retry", "Response", ""], tried.attempts.map((a) => [
-      badge(a.status ? String(a.status) : "no response", succeeded(a) ? "good" : "bad"), a.offset ? eventLink(a.topic, a.offset) : a.topic || a.event_id, number(a.attempt), when(a.time), duration(a.duration_ms), when(a.next_attempt), succeeded(a) ? "" : oneLine(a.response || a.error, `${a.time} ${a.event_id}`, expanded),
-      a.offset > 0 && button("Resend", async () => { report(await api(path + "/resend", { method: "POST", body: { topic: a.topic, offset: a.offset } })); await load(); }),
-    ]), "No attempts yet."));
+    if (!openMenu()) put(top, describe(w), actions(w, path, load));
   };
   repeat(signal, 3000, top, load);
   repeat(signal, 3000, dead, async () => put(dead, await deadLetters(path, signal)));
 }
 
-/**
- * Shows a long response, such as an HTML error page, as one line that expands.
- * @param {string|undefined} text @param {string} key @param {Set<string>} expanded the keys that stay open when the table is refreshed
- */
-function oneLine(text, key, expanded) {
-  if (!text || (text.length <= SHORT_RESPONSE && !text.trim().includes("\n"))) return text;
-  const ontoggle = () => (details.open ? expanded.add(key) : expanded.delete(key));
-  const details = h("details.response", { open: expanded.has(key), ontoggle }, h("summary", {}, h("code", {}, text.replace(/\s+/g, " "))), h("pre", { tabindex: "0" }, text));
-  return details;
+function describe(w) {
+  return facts([["State", [state(w), " ", w.state_reason.replace("paused; ", "")]], ["ID", w.id], ["Topics", w.topics.join(", ")], ["Event types", w.types?.join(", ")], ["Description", w.description], ["Owner", w.owner], ["Format", w.format],
+    ["Backlog", waiting(w)], ["Totals", `${number(w.stats.delivered)} delivered, ${count(w.stats.failed, "failed attempt")}, ${number(w.stats.dead)} dead-lettered`], ["Dead letters", topicLink("$webhook.dead." + w.id)], ["Last error", lastError(w)]]);
 }
 
-const succeeded = (attempt) => attempt.status >= 200 && attempt.status < 300;
-
-function describe(w, path, load) {
+/** The action that the state calls for and the test are buttons, and the others a menu. @param {any} w @param {string} path @param {() => Promise<void>} load */
+function actions(w, path, load) {
   const post = async (action, body) => { const r = await api(`${path}/${action}`, { method: "POST", body }); await load(); return r; };
-  const isPaused = w.state === "paused" || w.state === "disabled";
-  return [
-    facts([["State", [state(w), " ", w.state_reason.replace("paused; ", "")]], ["ID", w.id], ["Topics", w.topics.join(", ")], ["Event types", w.types?.join(", ")], ["Description", w.description], ["Owner", w.owner], ["Format", w.format],
-      ["Backlog", waiting(w)], ["Since node start", `${number(w.stats.delivered)} delivered, ${number(w.stats.failed)} failed attempts, ${number(w.stats.dead)} dead-lettered`], ["Dead letters", topicLink("$webhook.dead." + w.id)], ["Last error", lastError(w)]]),
-    h("p.actions", {},
-      isPaused ? button("Resume", () => post("resume"), { main: true }) : button("Pause", () => post("pause")),
-      !isPaused && button("Retry now", async () => {
-        await post("resume");
-        notify("Retry started.");
-      }, { main: isFailing(w) }),
-      button("Send test event", async () => report(await post("test"))),
-      button("Edit…", async () => {
-        if (await specify("Edit webhook", "Save", path, "PATCH", w)) await load();
-      }),
-      repeatButtons(post),
-      w.format !== "pusher" && button("Rotate secret…", async () => {
-        const changed = await ask({ title: "Rotate secret?", action: "Rotate", run: () => post("rotate-secret"), text: "Requests are signed with both secrets for 24 hours. Update your endpoint within that time." });
-        if (changed) await showSecret(changed.secret);
-      }),
-      deleteButton("webhook", path, w.lag, `Delivery to ${w.url} stops.`)),
-  ];
-}
-
-function report(r) {
-  const status = r.status ? `The endpoint returned ${r.status}` : "The endpoint did not respond";
-  notify(r.delivered ? `${status} after ${duration(r.duration_ms)}.` : `${status}. ${r.error}`, !r.delivered);
+  const stuck = isFailing(w) || w.state === "verifying";
+  const pause = button("Pause", () => post("pause"));
+  const retry = button("Retry now", async () => {
+    await post("resume");
+    notify("Retry started.");
+  }, { main: stuck });
+  const [first, ...others] = w.state === "paused" || w.state === "disabled" ? [button("Resume", () => post("resume"), { main: true })] : stuck ? [retry, pause] : [pause, retry];
+  return h("div.actions", {}, first, button("Send test event", async () => report(await post("test"))), menu("More", [
+    others,
+    button("Edit…", async () => {
+      if (await specify("Edit webhook", "Save", path, "PATCH", w)) await load();
+    }),
+    repeatButtons(post),
+    w.format !== "pusher" && button("Rotate secret…", async () => {
+      const changed = await ask({ title: "Rotate secret?", action: "Rotate", run: () => post("rotate-secret"), text: "Requests are signed with both secrets for 24 hours. Update your endpoint within that time." });
+      if (changed) await showSecret(changed.secret);
+    }),
+    deleteButton("webhook", path, w.lag, `Delivery to ${w.url} stops, and its attempts are erased.`),
+  ]));
 }

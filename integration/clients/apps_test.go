@@ -196,6 +196,8 @@ func TestExampleAppWebhooks(t *testing.T) {
 	globex.click("Delete")
 	globex.until(`!$("webhooks").firstChild`)
 	acme.reload("customers.acme.orders #2")
+	acme.fill("event", acme.eval(`texts("#webhooks td small").at(-1)`))
+	acme.until(`all("#webhooks td small").length > 0 && texts("#webhooks td small").every((id) => id === $("event").value)`)
 }
 
 // customerEndpoint receives webhooks, and fails the first.

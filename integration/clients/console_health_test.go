@@ -25,20 +25,22 @@ func (u *consoleUser) diagnoses() {
 		`clusterFindings(cluster("degraded"))`:                               "warn: The cluster is degraded",
 		`clusterFindings(cluster("critical"))`:                               "bad: The cluster is critical",
 		`clusterFindings({})`:                                                "off: Cluster health is unknown",
-		`webhookFindings([webhook(), webhook({ state: "disabled" })], 1000)`: "bad: 2 webhooks need attention",
+		`webhookFindings([webhook(), webhook({ state: "disabled" })], 1000)`: "warn: 2 webhooks need attention",
 		`webhookFindings([webhook()], 1000)`:                                 "warn: Webhook had recent failures: U",
-		`webhookFindings([webhook({ state: "disabled" })], 1000)`:            "bad: Webhook disabled: U",
+		`webhookFindings([webhook({ state: "disabled" })], 1000)`:            "warn: Webhook disabled: U",
 		`webhookFindings([webhook(), webhook({ state: "paused" })], 600000)`: "",
 		`webhookFindings(Array(7).fill(webhook({ state: "verifying" })), 0)`: "warn: 7 webhooks need attention",
-		`consumerFindings(["", ...Array(6).fill("R")].map((state_reason) => webhook({ name: "c", state_reason, leased: 0 }))).slice(4)`: "warn: Consumer is behind: c,warn: 1 more consumer is behind",
-		`budget(100, 49)`:     "",
+		`consumerFindings(["", ...Array(6).fill("R")].map((state_reason) => webhook({ name: "c", state_reason, leased: 0 }))).slice(4)`:                  "warn: Consumer is behind: c,warn: 1 more consumer is behind",
+		`consumerFindings([1, 2].map((events) => ({ name: "c", state_reason: "an event of t has been leased for 1m23s", lag: { events }, leased: 1 })))`: "warn: A job is running long: c,warn: Consumer is behind: c",
+		`budget(100, 49)`: "",
+		`[...budget(100, 60), ...budget(100, 90)].sort(bySeverity)`: "bad: Memory pressure on b,warn: Memory pressure on b",
 		`budget(0, 49)`:       "",
 		`budget(100, 60)`:     "warn: Memory pressure on b",
 		`budget(100, 90, 10)`: "bad: Memory pressure on b",
 		`memory("1.1e+09")`:   "warn: Memory pressure on this node",
 		`memory("1.2e+09")`:   "",
 	} {
-		got := u.run(`import("./health.js").then(({ clusterFindings, consumerFindings, webhookFindings, memoryReport, budgetReport }) => {` + findingFixtures +
+		got := u.run(`import("./health.js").then(({ bySeverity, clusterFindings, consumerFindings, webhookFindings, memoryReport, budgetReport }) => {` + findingFixtures +
 			`return [...` + findings + `].map((f) => f.level + ": " + f.title).join(); })`)
 		if got != want {
 			u.t.Errorf("%s: got %q, want %q", findings, got, want)
@@ -115,7 +117,8 @@ func TestTheConsolePutsTheVerdictBeforeFailingWebhooks(t *testing.T) {
 	nodes[2].Kill()
 	u.shows(".finding:first-child h2", "The cluster is degraded")
 	u.sees("3 webhooks need attention")
-	appPage{t, u.tab}.screenshotAt("overview", 1280)
+	u.shows(".finding.warn:last-child h2", "3 webhooks need attention")
+	u.photographs("overview")
 	u.presses("3 webhooks need attention", "Unhealthy only", r.Server.URL+"/c")
 	u.visits("cluster", "n4 alive edge")
 }

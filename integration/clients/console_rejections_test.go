@@ -73,7 +73,7 @@ func TestTheConsoleShowsRejectionsAndTopicsWithoutEventsOfAllNodes(t *testing.T)
 	}
 }
 
-// expandsAnErrorPage has an endpoint return HTML, which takes one line until it is expanded.
+// expandsAnErrorPage has an endpoint return HTML, which takes one line until its attempt is opened.
 func (u *consoleUser) expandsAnErrorPage() {
 	u.t.Helper()
 	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -91,11 +91,13 @@ func (u *consoleUser) expandsAnErrorPage() {
 			u.t.Errorf("at %d px, the response takes more than one line", width)
 		}
 	}
-	u.presses("<!doctype html>")
-	u.presses("Resend", "The endpoint returned 500") // refreshes the table
-	if got := u.run(`[document.querySelectorAll(".response[open]").length, document.querySelectorAll("main img").length].join()`); got != "1,0" {
+	u.presses("Details…", "Start of the response", "Next try none")
+	if got := u.run(`[document.querySelectorAll("dialog pre").length, document.querySelectorAll("img").length].join()`); got != "1,0" {
 		u.t.Errorf("got %s open responses and images, want 1,0", got)
 	}
-	u.presses("Delete…")
+	u.presses("Close")
+	u.presses("Details…")
+	u.presses("Resend", "The endpoint returned 500")
+	u.picks("Delete…")
 	u.presses("Delete webhook", "No webhooks.")
 }

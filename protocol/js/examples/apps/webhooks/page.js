@@ -1,8 +1,8 @@
 import { Client } from "@pushd/client";
 import { $, button, call, clock, h, notify, signIn } from "../shared/ui.js";
 
-/** @typedef {{topic: string, offset: number, attempt: number, time: string, status: number | null, error?: string, response?: string}} Attempt */
-/** @typedef {{id: string, url: string, state: string, state_reason?: string, attempts: Attempt[]}} Webhook */
+/** @typedef {{event_id: string, topic: string, offset: number, attempt: number, time: string, status: number | null, error?: string, response?: string, duration_ms: number, next_attempt: string | null}} Attempt */
+/** @typedef {{id: string, url: string, state: string, state_reason?: string, last_error: string, stats: {delivered: number, failed: number}, attempts: Attempt[], incomplete?: boolean}} Webhook */
 
 const refreshMs = 2000;
 const demoURL = `${location.origin}/demo-endpoint`;
@@ -24,18 +24,18 @@ async function api(method, path, body) {
 }
 
 /** @param {string} id @param {Attempt} attempt */
-function attemptRow(id, { topic, offset, attempt, time, status, error, response }) {
+function attemptRow(id, { event_id, topic, offset, attempt, time, status, error, response, duration_ms, next_attempt }) {
   const result = h("span", { className: status && status < 300 ? "badge good" : "badge bad" }, String(status ?? "none"));
   const resend = button("Resend", async () => {
     const sent = await api("POST", `/${id}/resend`, { topic, offset });
     notify(sent.delivered ? `Resent event ${offset}.` : `Resending failed: ${sent.error ?? sent.status}`);
   });
-  const cells = [clock(time), `${topic} #${offset}`, String(attempt), result, response || error || "", resend];
+  const cells = [clock(time), h("div", {}, `${topic} #${offset}`, h("br", {}), h("small", {}, event_id)), String(attempt), `${duration_ms} ms`, next_attempt ? clock(next_attempt) : "", result, response || error || "", resend];
   return h("tr", {}, ...cells.map((cell) => h("td", {}, cell)));
 }
 
 /** @param {Webhook} webhook */
-function card({ id, url, state, state_reason = "", attempts }) {
+function card({ id, url, state, state_reason = "", last_error, stats, attempts, incomplete }) {
   const replay = button("Replay 24 hours", async () => {
     await api("POST", `/${id}/replay`, { after: "@24h" });
     notify("Replay started.");
@@ -43,21 +43,23 @@ function card({ id, url, state, state_reason = "", attempts }) {
   const remove = button("Delete", () => api("DELETE", `/${id}`).then(refresh));
   const failing = state === "active" && state_reason !== ""; // it stays active while deliveries are retried
   const badge = h("span", { className: failing ? "badge bad" : `badge ${state}` }, failing ? "failing" : state);
-  const columns = ["Time", "Event", "Attempt", "Status", "Error", ""].map((name) => h("th", {}, name));
+  const columns = ["Time", "Event", "Attempt", "Duration", "Next try", "Status", "Error", ""].map((name) => h("th", {}, name));
+  const notes = [state_reason, state === "verifying" ? last_error : "", `Delivered: ${stats.delivered}. Failed attempts: ${stats.failed}.`, incomplete ? "Some attempts may be missing." : ""];
   return h("section", { className: "card", id },
     h("div", { className: "row" }, h("b", { className: "grow" }, url), badge, replay, remove),
-    h("small", {}, state_reason),
-    h("table", {}, h("tr", {}, ...columns), ...attempts.map((attempt) => attemptRow(id, attempt))));
+    ...notes.filter(Boolean).map((note) => h("div", {}, h("small", {}, note))),
+    h("div", { className: "attempts" }, h("table", {}, h("tr", {}, ...columns), ...attempts.map((attempt) => attemptRow(id, attempt)))));
 }
 
 async function refresh() {
   /** @type {{webhooks: Webhook[]}} */
   const { webhooks } = await api("GET", "?limit=100"); // an owner has at most 100
+  const query = new URLSearchParams({ limit: "20", event_id: $("event").value.trim() }); // an empty id selects all
   await Promise.all(webhooks.map(async (webhook) => {
-    webhook.attempts = await api("GET", `/${webhook.id}/attempts?limit=20`).then(
-      (page) => page.attempts,
-      (error) => (error.status === 404 ? [] : Promise.reject(error)), // deleted in the meantime
+    const page = await api("GET", `/${webhook.id}/attempts?${query}`).catch(
+      (error) => (error.status === 404 ? { attempts: [] } : Promise.reject(error)), // deleted in the meantime
     );
+    Object.assign(webhook, page);
   }));
   const latest = JSON.stringify(webhooks);
   if (latest !== shown) $("webhooks").replaceChildren(...webhooks.map(card)); // otherwise keep the focus and selection
@@ -72,6 +74,7 @@ $("me").textContent = `Signed in as ${customer} (demo login)`;
 $("url").value = demoURL;
 $("outage").checked = failing;
 $("outage").onchange = () => call("/outage", { failing: $("outage").checked });
+$("event").onchange = refresh;
 $("order").onclick = () => call("/order");
 $("form").onsubmit = async (event) => {
   event.preventDefault();
