@@ -38,13 +38,17 @@ func (c caller) stateReason(w *catalog.Webhook) string {
 	return ""
 }
 
-// delayReason says why the events of an active webhook wait, "" if its endpoint works.
-func delayReason(r *delivery.Report, now time.Time) string {
+// endpointReason says what is wrong with the endpoint of an active webhook, "" if it works.
+func endpointReason(r *delivery.Report, lag protocol.WebhookLag, now time.Time) string {
 	switch {
 	case r.Hold > now.UnixMilli():
 		return "the endpoint asked to wait (429 or Retry-After) until " + time.UnixMilli(r.Hold).UTC().Format(time.RFC3339) + "; resume the webhook to retry sooner"
 	case r.Failing != 0:
-		return "requests have failed since " + time.UnixMilli(r.Failing).UTC().Format(time.RFC3339) + "; retrying with backoff"
+		next := "retrying with backoff"
+		if lag.Events == 0 {
+			next = "no event awaits a retry"
+		}
+		return "requests have failed since " + time.UnixMilli(r.Failing).UTC().Format(time.RFC3339) + "; " + next
 	}
 	return ""
 }

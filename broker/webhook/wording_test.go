@@ -108,3 +108,18 @@ func TestASuccessfulTestSaysIfEventsStillWait(t *testing.T) {
 		want("paused")
 	})
 }
+
+func TestAWebhookWithoutWaitingEventsDoesNotClaimToRetry(t *testing.T) {
+	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+		c.network.serve("a.example", always(500))
+		w := c.create(protocol.WebhookSpec{Topics: []string{"a"}, MaxAttempts: 1})
+		c.publishSlowly("a", 1)
+		if got := c.get(w.ID).StateReason; !strings.HasSuffix(got, "no event awaits a retry") {
+			t.Errorf("got %q, want failures without a retry", got)
+		}
+		c.network.serve("a.example", always(204))
+		if got, err := c.Test(t.Context(), w.ID); err != nil || got.Warning != "" {
+			t.Errorf("got %+v, %v, want no warning", got, err)
+		}
+	})
+}

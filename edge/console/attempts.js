@@ -22,7 +22,7 @@ export function attemptsSection(id, query, signal) {
     put(list, incomplete && h("p.finding.warn", {}, INCOMPLETE),
       table("Attempts", ["Status", "Event", "Attempt", "Time", "Event ID", "Response", ""], attempts.map((a) => [
         status(a), event(a), number(a.attempt), when(a.time), h("code.name", {}, a.event_id),
-        !succeeded(a) && h("code.response", {}, a.response || a.error), button("Details…", () => showAttempt(a, path).then(load)),
+        !succeeded(a) && h("code.response", {}, a.response || a.error), button("Details…", () => showAttempt(a, path, load)),
       ]), none),
       attempts.length === ROWS && h("p.quiet", {}, `Only the newest ${ROWS} are shown. Search for older ones.`));
   };
@@ -59,8 +59,8 @@ const status = (a) => badge(a.status ? String(a.status) : "no response", succeed
 /** @param {Attempt} a */
 const event = (a) => (a.offset ? eventLink(a.topic, a.offset) : a.topic);
 
-/** @param {Attempt} a @param {string} path of the webhook */
-async function showAttempt(a, path) {
+/** @param {Attempt} a @param {string} path of the webhook @param {() => Promise<void>} reload */
+async function showAttempt(a, path, reload) {
   const text = [
     facts([["Status", status(a)], ["Duration", duration(a.duration_ms)], ["Time", when(a.time)], ["Next try", succeeded(a) ? "" : a.next_attempt ? `${when(a.next_attempt)} at the earliest` : "none"],
       ["Event ID", a.event_id], ["URL", a.url], ["Error", a.error]]),
@@ -68,7 +68,9 @@ async function showAttempt(a, path) {
   ].flat();
   const run = () => api(path + "/resend", { method: "POST", body: { topic: a.topic, offset: a.offset } });
   const outcome = await ask({ title: `Attempt ${a.attempt} for ${a.topic} #${a.offset}`, text, cancel: "Close", action: "Resend", run });
-  if (outcome) report(outcome);
+  if (!outcome) return;
+  report(outcome);
+  await reload();
 }
 
 /** Says how a test or a resend went. @param {Outcome} r */

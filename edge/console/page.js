@@ -138,7 +138,7 @@ export function button(label, work, { danger = false, main = false, ...props } =
     try {
       await work();
     } catch (err) {
-      notify(err.message, true);
+      if (err.name !== "AbortError") notify(err.message, true); // the user has left the page
     } finally {
       el.disabled = false;
       if (document.activeElement === document.body) el.focus({ preventScroll: true }); // a disabled button loses the focus
