@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
@@ -106,6 +107,20 @@ func TestASuccessfulTestSaysIfEventsStillWait(t *testing.T) {
 			t.Fatal(err)
 		}
 		want("paused")
+	})
+}
+
+func TestASuccessfulTestSaysThatOneEventWaitsBesideDeliveredOnes(t *testing.T) {
+	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+		c.network.serve("a.example", always(500))
+		w := c.create(protocol.WebhookSpec{})
+		c.publishSlowly("a", 1)
+		c.network.serve("a.example", always(204))
+		c.publish("b", "1")
+		synctest.Wait()
+		if got, err := c.Test(t.Context(), w.ID); err != nil || !strings.Contains(got.Warning, "retry") {
+			t.Errorf("got %+v, %v, want a warning", got, err)
+		}
 	})
 }
 

@@ -15,6 +15,7 @@ const (
 	minRewrite   = 1 << 20   // a smaller file is not rewritten for its size
 	rewriteStep  = 4 << 20   // bytes by which a rewrite advances per flush
 	writeBuffer  = 256 << 10
+	readTries    = 6 // after which an I/O error counts as damage
 
 	flushPeriod  = time.Second
 	retryPeriod  = 10 * time.Second // after an I/O error, or without free space

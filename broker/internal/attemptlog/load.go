@@ -3,6 +3,7 @@ package attemptlog
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -17,7 +18,8 @@ type contents struct {
 	file    *file // open for appending; nil: it has to be written anew
 }
 
-// load reads the file. After an error, which may be temporary, no attempt has left the file.
+// load reads the file. After an error, which may be temporary, no attempt has left the file. With
+// errUnreadable, it also returns what it could read.
 func load(path string, expected bool) (*contents, error) {
 	c := &contents{table: newTable()}
 	_ = os.Remove(path + rewriteSuffix) // if it stays, the next rewrite replaces it
@@ -28,20 +30,36 @@ func load(path string, expected bool) (*contents, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if err = c.read(f); err == nil {
-		return c, nil
+	in := &watchedReader{ReaderAt: f}
+	if err = c.read(f, in); err != nil {
+		_ = f.Close()
+		if !errors.Is(err, errDamaged) {
+			return nil, err
+		}
+		c.damaged = true // without a version, no record can be trusted
 	}
-	_ = f.Close()
-	if errors.Is(err, errDamaged) { // without a version, no record can be trusted
-		c.damaged = true
-		return c, nil
-	}
-	return nil, err
+	return c, in.err
 }
 
-func (c *contents) read(f *os.File) error {
+var errUnreadable = errors.New("the file cannot be read")
+
+// watchedReader remembers an I/O error, which the decoder cannot tell from damage.
+type watchedReader struct {
+	io.ReaderAt
+	err error
+}
+
+func (r *watchedReader) ReadAt(p []byte, at int64) (int, error) {
+	n, err := r.ReaderAt.ReadAt(p, at)
+	if err != nil && err != io.EOF {
+		r.err = fmt.Errorf("%w: %w", errUnreadable, err)
+	}
+	return n, err
+}
+
+func (c *contents) read(f *os.File, in io.ReaderAt) error {
 	header := make([]byte, headerSize)
-	n, _ := f.ReadAt(header, 0) // an unreadable header is a damaged one
+	n, _ := in.ReadAt(header, 0)
 	if err := checkHeader(header[:n]); err != nil {
 		return err
 	}
@@ -50,7 +68,7 @@ func (c *contents) read(f *os.File) error {
 		return err
 	}
 	body := size - int64(headerSize)
-	intact := readRecords(io.NewSectionReader(f, int64(headerSize), body), body, c.apply)
+	intact := readRecords(io.NewSectionReader(in, int64(headerSize), body), body, c.apply)
 	c.table.takeChanges()
 	c.whole, c.damaged, c.file = closed && intact, !intact, &file{f: f, size: size}
 	return nil

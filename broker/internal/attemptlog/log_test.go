@@ -301,3 +301,43 @@ func BenchmarkLoad(b *testing.B) {
 		b.ReportMetric(float64(c.file.size)/(1<<20), "file-MiB")
 	}
 }
+
+func TestAnErasureOnAFullDiskKeepsTheOtherWebhooks(t *testing.T) {
+	inNode(t, func(t *testing.T, n *node) {
+		n.deliver(ann, "of-ann")
+		n.deliver(bob, "of-bob")
+		n.restart()
+		n.full.Store(true)
+		n.Erase([]Key{ann})
+		time.Sleep(erasePeriod)
+		n.wantOnDisk("of-ann", false)
+		n.restart()
+		n.want(bob, false, "of-bob")
+	})
+}
+
+func TestATornFileOnAFullDiskKeepsItsAttempts(t *testing.T) {
+	inNode(t, func(t *testing.T, n *node) {
+		n.deliver(ann, "saved")
+		time.Sleep(2 * flushPeriod)
+		torn := append(n.file(), marker...)
+		n.Close()
+		n.full.Store(true)
+		n.reopenWith(torn)
+		n.restart()
+		n.want(ann, true, "saved")
+	})
+}
+
+func TestAStopDoesNotWaitForALongRewrite(t *testing.T) {
+	inNode(t, func(t *testing.T, n *node) {
+		fail(n.Log, 7, maxPerWebhook, "large")
+		n.deliver(bob, "of-bob")
+		time.Sleep(1500 * time.Millisecond)
+		n.Erase([]Key{bob})
+		n.deliver(ann, "last")
+		n.restart()
+		n.want(ann, false, "last")
+		n.want(bob, false, "of-bob") // until the caller erases it again
+	})
+}

@@ -27,6 +27,7 @@ type writer struct {
 	erased   uint64    // erasures that the file reflects
 	erasures uint64    // those that it should reflect
 	rewrote  time.Time // when the last rewrite that erases began
+	freed    int64     // bytes of an emptied file, which its replacement may take on a full disk
 	failing  bool      // an error has been logged, and nothing has succeeded since
 }
 
@@ -44,8 +45,13 @@ func (w *writer) run(ctx context.Context) {
 
 // load reports whether the file may be written.
 func (w *writer) load(ctx context.Context) bool {
-	for began := time.Now(); ; {
+	for began, tries := time.Now(), 1; ; tries++ {
 		c, err := load(w.Path, w.Expected)
+		if errors.Is(err, errUnreadable) && tries >= readTries {
+			err = nil // what could be read stands
+		} else if errors.Is(err, errUnreadable) && c.file != nil {
+			c.file.close()
+		}
 		if err == nil {
 			if c.damaged {
 				w.Log.Warn("some webhook attempts are lost, because their file is torn or damaged", "file", w.Path)
@@ -87,10 +93,22 @@ func (w *writer) flush(last bool) bool {
 		return true
 	}
 	w.detach()
-	if w.erased != w.erasures && !w.abandoned.Load() && os.Truncate(w.Path, 0) == nil { // erasure must not wait for free space
-		w.erased = w.erasures
+	return w.erased != w.erasures && !w.abandoned.Load() && w.eraseInPlace(last)
+}
+
+// eraseInPlace empties the file, and writes what remains into the space that this has freed. An erasure must not wait for
+// free space.
+func (w *writer) eraseInPlace(last bool) (flushed bool) {
+	info, err := os.Stat(w.Path)
+	if err != nil || os.Truncate(w.Path, 0) != nil {
+		return false
 	}
-	return false
+	w.erased, w.freed = w.erasures, info.Size()+minRewrite // sizes are estimated from above
+	err = w.save(last)
+	if w.freed = 0; err != nil {
+		w.detach()
+	}
+	return err == nil
 }
 
 func (w *writer) save(last bool) error {
@@ -109,8 +127,14 @@ func (w *writer) save(last bool) error {
 		w.next.queue = append(w.next.queue, changes...)
 	}
 	budget := rewriteStep + size
-	if last || w.current == nil {
+	switch {
+	case w.current == nil:
 		budget = maxDiskBytes
+	case last && w.source.size() > rewriteStep: // a long rewrite could outlast the stop, and the next start erases again
+		if w.next != nil {
+			w.next.discard()
+		}
+		return w.append([]record{{kind: kindClosed}}, 0)
 	}
 	if err := w.rewrite(budget, last); err != nil || !last {
 		return err
@@ -136,7 +160,7 @@ func (w *writer) append(records []record, size int64) error {
 
 func (w *writer) mayWrite(size int64) error {
 	switch {
-	case size > 0 && w.Spare != nil && w.Spare() < size:
+	case size > w.freed && w.Spare != nil && w.Spare() < size:
 		return errNoSpace
 	case w.abandoned.Load():
 		return errAbandoned
