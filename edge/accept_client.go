@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"crypto/tls"
@@ -17,7 +18,9 @@ import (
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/http1"
 	"github.com/pushd/pushd/edge/internal/admission"
+	"github.com/pushd/pushd/edge/internal/h2"
 	"github.com/pushd/pushd/edge/internal/httpconn"
+	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/edge/proxyproto"
@@ -137,10 +140,14 @@ func (a *arrival) serve() {
 	case err != nil:
 		s.limiter.Release(from)
 		a.refuse(ctx, err)
-	case t.ConnectionState().NegotiatedProtocol == "h2":
+	case t.ConnectionState().NegotiatedProtocol != "h2":
+		_ = s.giveToLoop(netpoll.Incoming{Conn: t, Client: from})
+	case s.options.HTTP2Fallback:
 		s.http2Clients.Store(t, from)
 		s.serveHTTP2(t)
 	default:
+		from = cmp.Or(from, &limits.Client{})
+		from.HTTP2 = true
 		_ = s.giveToLoop(netpoll.Incoming{Conn: t, Client: from})
 	}
 }
@@ -258,7 +265,10 @@ func (s *Server) acquire(c *limits.Client) limits.Bound {
 // out.
 func (s *Server) closeIdleConns() {
 	if s.closedIdleAt.allow(schedule.TickLength) {
-		s.eachConn(httpconn.CloseIfIdle)
+		s.eachConn(func(c *loop.Conn) {
+			httpconn.CloseIfIdle(c)
+			h2.CloseIfIdle(c, httpconn.IdleWhenFull)
+		})
 	}
 }
 

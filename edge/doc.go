@@ -21,7 +21,8 @@
 //
 //	internal/native                  pushd's WebSocket protocols; [Options.Sockets] adds others
 //	internal/{poll,sse,socket,post}  the transports
-//	internal/httpconn                HTTP/1.1 on a loop
+//	internal/httpconn                HTTP/1.1 on a loop, and the requests of HTTP/2
+//	internal/h2                      HTTP/2 on a loop: each stream becomes a connection
 //	internal/session                 permissions, subscriptions, presence, tokens
 //	internal/fanout                  reads the log and encodes each event once
 //	internal/loop                    connections, buffers, deadlines, memory budget

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"net/http"
@@ -12,8 +13,8 @@ import (
 	"github.com/pushd/pushd/edge/netpoll"
 )
 
-// readEvents answers reads of events over HTTP/2. It gives the stream to a loop like a
-// connection, so that the same code serves it as over HTTP/1.1.
+// readEvents answers reads of events that net/http has received. It gives the stream to a
+// loop like a connection, so that the same code serves it as over HTTP/1.1.
 func (s *Server) readEvents(w http.ResponseWriter, r *http.Request) error {
 	c, from := http2.NewStream(w, r), &limits.Client{Stream: true}
 	if of := limits.ClientOf(r.Context()); of != nil {
@@ -38,9 +39,19 @@ func (s *Server) withClient(ctx context.Context, c net.Conn) context.Context {
 	return limits.WithClient(ctx, client)
 }
 
-// ServeHTTP2 passes an HTTP/2 connection to net/http, with the bytes that the loop has
+// ServeHTTP2 implements [httpconn.Router].
+func (w *worker) ServeHTTP2(c *loop.Conn, input []byte) int {
+	if w.server.options.HTTP2Fallback {
+		w.passToNetHTTP(c, bytes.Clone(input))
+		return 0
+	}
+	w.http2.Serve(c)
+	return c.Handler().Consume(input)
+}
+
+// passToNetHTTP passes an HTTP/2 connection to net/http, with the bytes that the loop has
 // read already.
-func (w *worker) ServeHTTP2(c *loop.Conn, prefix []byte) {
+func (w *worker) passToNetHTTP(c *loop.Conn, prefix []byte) {
 	if c.Flush(); c.Closed() {
 		return
 	}

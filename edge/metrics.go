@@ -64,6 +64,7 @@ func (s *Server) Stats() Stats {
 	t.ClientMemory, t.ClientMemoryLimit = s.loops.Memory.Usage()
 	t.LimitsReached["client_memory"] = s.loops.Memory.Reached()
 	t.LimitsReached["unverified_memory"] = s.loops.Memory.Unverified.Dropped.Load()
+	t.LimitsReached["http2_frames"] = m.Floods.Load()
 	waiting, refused := s.gate.Stats()
 	t.AdmissionsWaiting, t.AdmissionsRefused = int64(waiting), refused
 	return t

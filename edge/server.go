@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	cryptorand "crypto/rand"
 	"crypto/sha256"
@@ -55,6 +56,9 @@ type Options struct {
 	TicketTime time.Duration // how long a ticket opens streams; 0 means 60 s
 	Limits     Limits
 	Deflate    bool // compress WebSockets if the client offers permessage-deflate
+
+	// HTTP2Fallback serves HTTP/2 with net/http instead of the event loops, which takes more memory and CPU.
+	HTTP2Fallback bool
 
 	Consumers   api.Consumers   // nil: 404
 	Revocations api.Revocations // nil: 404
@@ -184,7 +188,7 @@ func newServer(o Options, source fanout.Source) *Server {
 	return s
 }
 
-// newHTTPServer makes the server of HTTP/2.
+// newHTTPServer makes the server of [Options.HTTP2Fallback].
 func newHTTPServer(s *Server) *http.Server {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
@@ -215,7 +219,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.loops.WaitIdle(ctx)
 	s.closeListeners()
 	s.loops.WaitIdle(ctx) // clients that came in the meantime
-	err := s.http.Shutdown(ctx)
+	err := cmp.Or(s.drainHTTP2(ctx), s.http.Shutdown(ctx))
 	if err != nil {
 		_ = s.http.Close()
 	}

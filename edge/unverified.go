@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/edge/api"
+	"github.com/pushd/pushd/edge/http1"
 	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/protocol"
@@ -70,8 +71,11 @@ func (b *unverifiedBody) SenderVerified() {
 	}
 }
 
-// dropBody discards the body of a refused request. Over HTTP/2 that keeps a stream open, for anybody who asks.
+// dropBody discards the body of a refused request. With net/http that keeps a stream open, for anybody who asks.
 func (s *Server) dropBody(w http.ResponseWriter, r *http.Request) {
+	if _, onLoop := w.(*http1.Response); onLoop {
+		return // the loop discards it after the response
+	}
 	if stream, ok := w.(*meteredStream); ok && r.ContentLength != 0 {
 		stream.refund()
 		hold := s.loops.Memory.Unverified.Hold(func() { _ = stream.Close() })

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net/http"
 
+	"github.com/pushd/pushd/edge/api"
+	"github.com/pushd/pushd/edge/internal/h2"
 	"github.com/pushd/pushd/edge/internal/httpconn"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/native"
@@ -18,6 +20,7 @@ type worker struct {
 	server  *Server
 	hub     *session.Hub
 	http    httpconn.Server
+	http2   *h2.Server
 	posts   post.Publisher
 	events  *readRoute            // pushd's own routes that read events
 	sockets map[string]*readRoute // Options.Sockets, by path
@@ -35,15 +38,27 @@ func (s *Server) newWorker(l *loop.Loop) loop.Worker {
 		HeadTimeout: s.options.Limits.HandshakeTimeout, IdleTimeout: s.options.Limits.IdleTimeout, StallTimeout: s.options.Limits.StallTimeout,
 		IsDraining: w.hub.IsDraining, IsProbe: isProbe, IsPoll: isPull, MaxExcess: max(1, maxExcess/s.options.loops),
 	}
+	w.http2 = h2.NewServer(h2.Options{
+		Loop: l, Router: &w.http, Metrics: &s.metrics, IsDraining: w.hub.IsDraining,
+		HeadTimeout: w.http.HeadTimeout, BodyTimeout: api.BodyTimeout, IdleTimeout: w.http.IdleTimeout, StallTimeout: w.http.StallTimeout,
+	})
 	return w
 }
 
-func (w *worker) Accept(c *loop.Conn) { w.http.Accept(c) }
+func (w *worker) Accept(c *loop.Conn) {
+	if c.Client != nil && c.Client.HTTP2 {
+		w.http2.Serve(c)
+	} else {
+		w.http.Accept(c)
+	}
+}
 
 func (w *worker) Turn() (more bool) {
+	w.http2.StartRequests()
 	w.posts.Submit()
 	more = w.hub.Fanout.Turn()
 	w.posts.Submit() // a response to a poll may have released a pipelined POST
+	w.http2.Flush()
 	return more
 }
 

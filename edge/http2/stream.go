@@ -1,5 +1,5 @@
 // Package http2 lets code for connections serve streams of HTTP/2: a [Stream] is a stream
-// as a net.Conn. The HTTP/2 connections themselves are served by net/http, which gets
+// as a net.Conn. It is for connections that net/http serves, which gets
 // them from a [Listener].
 package http2
 

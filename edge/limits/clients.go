@@ -35,6 +35,7 @@ type Client struct {
 	ViaProxy  bool       // it comes by a trusted HTTP proxy, so each request may have another client
 	readerKey netip.Addr // with ViaProxy: the key of the present reader
 	Stream    bool       // it is an HTTP/2 stream, whose connection is counted already
+	HTTP2     bool       // it has negotiated HTTP/2 in its TLS handshake
 	Exceeded  Bound      // the limit because of which it is refused; it is not counted
 }
 

@@ -85,6 +85,8 @@ type Config struct {
 	Limits    Limits // of clients
 	WSDeflate bool   // compress WebSockets where clients offer permessage-deflate
 
+	HTTP2Fallback bool // serve HTTP/2 with net/http instead of the event loops
+
 	InsecureNoAuth  bool // serve clients beyond loopback without keys
 	InsecureCluster bool // talk to nodes beyond loopback without keys
 

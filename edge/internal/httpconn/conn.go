@@ -71,6 +71,8 @@ func (c *Conn) trackPartial(n int, b []byte) {
 // Handle implements [loop.Handler].
 func (c *Conn) Handle(e loop.Event) {
 	switch {
+	case e == loop.EOF && c.conn.IsStream():
+		c.streamEnded()
 	case e == loop.EOF:
 		c.receivedEOF()
 	case e == loop.Deadline && c.exchange != nil:
@@ -111,7 +113,7 @@ func (c *Conn) receivedEOF() {
 func (c *Conn) consumeHead(b []byte) (n int) {
 	if n := min(len(b), len(preface)); string(b[:n]) == preface[:n] {
 		if n == len(preface) {
-			c.server.Router.ServeHTTP2(c.conn, bytes.Clone(b))
+			return c.server.Router.ServeHTTP2(c.conn, b)
 		}
 		return 0
 	}

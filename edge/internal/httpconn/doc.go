@@ -10,4 +10,6 @@
 //   - An [http.Handler] serves it on a goroutine, and reads the body as it arrives.
 //
 // A request is consumed completely before the next one is read, whatever its outcome.
+//
+// It also serves the request of an HTTP/2 stream, which arrives parsed and takes no shortcut.
 package httpconn

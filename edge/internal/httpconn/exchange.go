@@ -29,7 +29,7 @@ type exchange struct {
 }
 
 func (c *Conn) newExchange(r *http.Request) *exchange {
-	c.exchange = &exchange{owner: c, framing: http1.FramingOf(r), awaitsContinue: http1.HasBody(r) && http1.ExpectsContinue(r)}
+	c.exchange = &exchange{owner: c, framing: c.framingOf(r), awaitsContinue: http1.HasBody(r) && http1.ExpectsContinue(r)}
 	return c.exchange
 }
 
@@ -153,6 +153,7 @@ func (c *Conn) AbortInput(reason *protocol.Error) {
 		c.conn.Close()
 	case c.partial:
 		c.refuseHead(reason)
+	case c.exchange == nil: // a stream that has its response
 	case reason == nil:
 		c.exchange.abortBody(os.ErrDeadlineExceeded)
 	default:

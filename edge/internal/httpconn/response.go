@@ -38,7 +38,7 @@ func (c *Conn) Respond(w *http1.Response, last bool) {
 // RespondBytes is Respond for an encoded response.
 func (c *Conn) RespondBytes(response []byte, last bool) {
 	c.endPending()
-	if x := c.exchange; x != nil && (x.framing.Ended() || x.closeAfter || x.awaitsContinue) {
+	if x := c.exchange; x != nil && (x.framing.Ended() || x.closeAfter || x.awaitsContinue || c.conn.IsStream()) {
 		c.exchange = nil
 	}
 	c.conn.SetHandler(c)

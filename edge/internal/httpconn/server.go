@@ -18,9 +18,9 @@ type Router interface {
 	Shortcut(*http.Request) Shortcut
 	// Responder returns nil if the request is for the server's handler.
 	Responder(*http.Request) Responder
-	// ServeHTTP2 takes over a connection that has sent the HTTP/2 preface, and the bytes
-	// that were read from it.
-	ServeHTTP2(c *loop.Conn, prefix []byte)
+	// ServeHTTP2 takes over a connection whose input begins with the HTTP/2 preface. It
+	// treats the input like [loop.Handler.Consume].
+	ServeHTTP2(c *loop.Conn, input []byte) int
 }
 
 // Server serves the HTTP connections of one loop.

@@ -54,6 +54,9 @@ func (c *Conn) Addr() net.Addr {
 	if c.Client != nil && c.Client.Addr != nil {
 		return c.Client.Addr
 	}
+	if c.IsStream() {
+		return nil
+	}
 	return c.loop.poll.Peer(c.fd)
 }
 
@@ -140,7 +143,11 @@ func (c *Conn) Close() {
 		return
 	}
 	defer c.loop.group.options.Limiter.Gone(c.Client)
-	c.loop.poll.Close(c.fd)
+	if c.IsStream() {
+		c.stream().Close()
+	} else {
+		c.loop.poll.Close(c.fd)
+	}
 	c.forget()
 }
 

@@ -9,12 +9,14 @@ import (
 // Receive reads from the socket and handles the data.
 func (c *Conn) Receive() {
 	l := c.loop
-	n, err := l.poll.Read(c.fd, l.buf)
+	n, err := c.read(l.buf)
 	switch {
 	case err == netpoll.ErrWouldBlock:
 		return
 	case err == nil && n == 0:
-		c.clientClosed()
+		if !c.IsStream() {
+			c.clientClosed()
+		}
 		c.handler.Handle(EOF)
 		return
 	case err != nil:
@@ -91,6 +93,10 @@ func (c *Conn) HasInput() bool { return c.received != nil }
 // updateInterest tells the poller which events of the socket the loop needs.
 func (c *Conn) updateInterest() {
 	if c.Closed() {
+		return
+	}
+	if c.IsStream() {
+		c.stream().Watch(!c.paused, c.backlog != nil)
 		return
 	}
 	if err := c.loop.poll.SetInterest(c.fd, c.id.key(), !c.paused, c.backlog != nil); err != nil {

@@ -16,6 +16,7 @@ type backlog struct {
 	bufs  [][]byte
 	bytes int
 	tick  uint32 // when the socket last accepted something
+	since int32  // bytes that a stream has accepted since then
 }
 
 var backlogs = sync.Pool{New: func() any { return new(backlog) }}
@@ -55,7 +56,7 @@ func (c *Conn) Write(bufs [][]byte) (int, error) {
 	case c.backlog != nil:
 		return 0, nil
 	}
-	n, err := c.loop.poll.Write(c.fd, bufs)
+	n, err := c.write(bufs)
 	if err != nil && err != netpoll.ErrWouldBlock {
 		c.Close()
 		return n, err
@@ -100,13 +101,18 @@ func (c *Conn) Sending(stall time.Duration) bool { return c.backlog != nil && !c
 // drainBacklog sends the backlog when the socket has room again.
 func (c *Conn) drainBacklog() {
 	l, o := c.loop, c.backlog
-	n, err := l.poll.Write(c.fd, o.bufs)
+	n, err := c.write(o.bufs)
 	if err != nil && err != netpoll.ErrWouldBlock {
 		c.Close()
 		return
 	}
-	if n > 0 || err == nil {
-		o.tick = l.timers.Tick
+	progressed := n > 0 || err == nil
+	if c.IsStream() {
+		o.since += int32(n)
+		progressed = o.since >= minStreamProgress
+	}
+	if progressed {
+		o.tick, o.since = l.timers.Tick, 0
 	}
 	o.bytes -= n
 	for len(o.bufs) > 0 && n >= len(o.bufs[0]) {

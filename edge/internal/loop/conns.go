@@ -38,7 +38,7 @@ func (l *Loop) Find(d ID) *Conn {
 	return nil
 }
 
-// Count returns the number of connections. Any goroutine may call it.
+// Count returns the number of connections, without streams. Any goroutine may call it.
 func (l *Loop) Count() int64 { return l.count.Load() }
 
 // EachConn calls f for every connection. A panic in f closes that connection.
@@ -86,7 +86,11 @@ func (l *Loop) newConn() *Conn {
 func (l *Loop) freeConn(c *Conn) {
 	l.timers.Due[c.id.Slot] = 0
 	l.freeSlots = append(l.freeSlots, c.id.Slot)
-	l.count.Add(-1)
+	if c.IsStream() {
+		l.streams[c.id.Slot] = nil
+	} else {
+		l.count.Add(-1)
+	}
 }
 
 func (l *Loop) closeAll() { l.EachConn((*Conn).Close) }

@@ -3,6 +3,7 @@
 //
 // A [Conn] passes what happens on its socket to its current [Handler]. A handler hands the
 // connection over with [Conn.SetHandler], for example when a request becomes a WebSocket.
+// A connection has a socket, or is a [Stream] inside another connection.
 //
 // # Concurrency
 //

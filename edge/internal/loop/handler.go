@@ -47,6 +47,6 @@ func (h lingering) Handle(e Event) {
 	case e == Flushed:
 		c.Leave()
 		c.ExpireAfter(netpoll.CloseTimeout)
-		c.loop.poll.CloseWrite(c.fd)
+		c.closeWrite()
 	}
 }

@@ -39,6 +39,10 @@ func (l *Loop) Go(j Job) {
 	if j.Client != nil {
 		l.clients[j.Conn] = j.Client
 	}
+	if c := l.Find(j.Conn); c != nil && c.IsStream() {
+		r.stream = c.stream()
+		r.stream.AddJobs(1)
+	}
 	if j.Disk {
 		l.disk.waiting = append(l.disk.waiting, r)
 		l.disk.submit()
@@ -69,8 +73,9 @@ func (d *diskJobs) submit() {
 
 type running struct {
 	Job
-	loop *Loop
-	err  error
+	loop   *Loop
+	stream Stream // of Conn; nil: it is none
+	err    error
 }
 
 func (r *running) workAlone() {
@@ -96,6 +101,9 @@ func (r *running) Run() {
 	defer r.loop.recovered(r.Conn)
 	if r.Client != nil {
 		delete(r.loop.clients, r.Conn)
+	}
+	if r.stream != nil {
+		r.stream.AddJobs(-1)
 	}
 	if r.Disk {
 		r.loop.disk.submitted--

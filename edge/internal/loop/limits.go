@@ -14,6 +14,9 @@ const (
 	maxPooledBuffer = 1 << 20  // larger buffers are not reused
 	maxDiskJobs     = 4        // disk jobs of a loop that are submitted and not delivered
 	maxUploads      = 64 << 20 // request bodies per loop
+
+	// A stream that accepts fewer bytes of its backlog has stalled. Unlike a socket, it lets its client ask for single bytes.
+	minStreamProgress = 16 << 10
 )
 
 // The memory budget.

@@ -39,6 +39,9 @@ type Loop struct {
 	freeSlots []int32
 	count     atomic.Int64 // connections
 
+	streams  []Stream // by slot
+	notified []ID     // see Conn.Notify
+
 	events      []netpoll.Event
 	buf         []byte    // receives what a socket has
 	vector      [1][]byte // used by Conn.Send
@@ -116,8 +119,9 @@ func (l *Loop) Turn() {
 	for _, e := range l.events {
 		l.handle(e)
 	}
+	l.serveStreams()
 	l.inbox.Each(l.runTask)
-	l.more = l.worker.Turn()
+	l.more = l.worker.Turn() || len(l.notified) > 0
 	l.Budget.chargeEncrypted(l.poll)
 }
 

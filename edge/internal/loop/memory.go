@@ -80,6 +80,9 @@ func (m *Memory) Share(parts, ceiling int) int {
 // Reached returns how often a client was rejected, delayed or closed.
 func (m *Memory) Reached() uint64 { return m.reached.Load() }
 
+// CountRejection counts a rejection that has no error.
+func (m *Memory) CountRejection() { m.reached.Add(1) }
+
 // Reject counts a rejection and returns its error, whose detail fits into a close frame.
 func (m *Memory) Reject(what string) *protocol.Error {
 	m.reached.Add(1)

@@ -34,7 +34,7 @@ func Serve(h *session.Hub, r *httpconn.Request) {
 		r.Refuse(err)
 		return
 	}
-	s := &response{framing: framing{q.sse}, conn: r.Conn, opening: len(q.reads), due: !q.sse && q.wait == 0, chunked: r.ProtoAtLeast(1, 1)}
+	s := &response{framing: framing{q.sse}, conn: r.Conn, opening: len(q.reads), due: !q.sse && q.wait == 0, chunked: r.ProtoMajor == 1 && r.ProtoMinor > 0}
 	s.last = r.Close || q.sse || !s.chunked
 	h.Start(s, r.Conn.Raw(), r.Principal)
 	if err := s.session.Admit(); err != nil {

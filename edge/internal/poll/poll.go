@@ -36,7 +36,7 @@ type Plan struct {
 // NewPlan returns the plan for a request. header has the response headers set so far.
 func NewPlan(r *http.Request, header http.Header, q *query.Query, f query.Format) Plan {
 	p := Plan{next: appendNextQuery(nil, r.RequestURI), ifNoneMatch: r.Header.Values("If-None-Match"), format: f, limit: q.Limit, closeAfter: r.Close, noBody: r.Method == http.MethodHead}
-	if r.Header.Get("Origin") != "" || r.ProtoMinor == 0 {
+	if r.Header.Get("Origin") != "" || !r.ProtoAtLeast(1, 1) {
 		p.header = header
 	}
 	if r.Header["Cookie"] == nil {

@@ -103,6 +103,7 @@ func clientSettings() []setting {
 		{"trusted-proxies", groupClients, "`CIDR`s of proxies whose PROXY and X-Forwarded-For headers are trusted", "none; PROXY headers from loopback if client-addr is on loopback", false, func(c *Node) any { return &c.TrustedProxies }},
 		{"allow-origin", groupClients, "browser `ORIGIN` allowed by CORS, such as https://app.example.com or https://*.example.com; repeatable. * allows any origin, without cookies", "the node's own origin and localhost", false, func(c *Node) any { return &c.AllowOrigin }},
 		{"ws-deflate", groupClients, "compress events for WebSockets that offer permessage-deflate", "false", false, func(c *Node) any { return &c.WSDeflate }},
+		{"http2-fallback", groupClients, "serve HTTP/2 with Go's net/http instead of the event loops, which takes more memory and CPU", "false", false, func(c *Node) any { return &c.HTTP2Fallback }},
 
 		{"auth-hs256-key-file", groupAuth, "`FILE` with secrets that verify HS256 tokens, one per line (see pushctl keygen)", "none", false, func(c *Node) any { return &c.AuthHS256KeyFile }},
 		{"auth-public-key-file", groupAuth, "PEM `FILE` with public keys that verify RSA, ECDSA and EdDSA tokens", "none", false, func(c *Node) any { return &c.AuthPublicKeyFile }},
