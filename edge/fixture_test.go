@@ -107,7 +107,7 @@ func newSiteWithTail(t testing.TB, tailBytes int, serve func(testing.TB, *Server
 	for id := range 4 {
 		b.OpenPartition(uint16(id), &memoryLog{partition: b.Partition(uint16(id))})
 	}
-	o := Options{Broker: b, Presence: presenceOff{}, Limits: Limits{EventBytes: 64 << 10}, noEpoll: noEpoll}
+	o := Options{Broker: b, Presence: presenceOff{}, Limits: Limits{EventBytes: 64 << 10}, HTTP2Fallback: http2Fallback, noEpoll: noEpoll}
 	for _, f := range change {
 		f(&o)
 	}
@@ -123,6 +123,18 @@ func newSiteWithTail(t testing.TB, tailBytes int, serve func(testing.TB, *Server
 	s.opened, s.closed = opened, closed
 	t.Cleanup(b.Close)
 	return s
+}
+
+// ignoreReaders discards the signals of readers, which would otherwise block, until done is closed.
+func (s *site) ignoreReaders(done <-chan struct{}) {
+	for {
+		select {
+		case <-s.opened:
+		case <-s.closed:
+		case <-done:
+			return
+		}
+	}
 }
 
 // serve runs a server until the end of the test.

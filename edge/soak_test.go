@@ -2,6 +2,7 @@ package edge
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"os"
 	"runtime"
 	"strings"
@@ -19,6 +21,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/pushd/pushd/edge/encoding"
+	"github.com/pushd/pushd/edge/internal/edgetest"
 	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -31,7 +34,7 @@ const (
 )
 
 // TestSoak runs clients that stop reading, close one side, send slowly, reset and return, over
-// plain sockets and TLS, by each transport. Other readers must not miss any event meanwhile.
+// plain sockets and TLS, by each transport, with HTTP/1.1 and HTTP/2. Other readers must not miss any event meanwhile.
 // In the end, goroutines, descriptors, counts and memory must be as before. PUSHD_SOAK=10m
 // sets a longer time.
 func TestSoak(t *testing.T) {
@@ -46,16 +49,7 @@ func TestSoak(t *testing.T) {
 		}
 	}
 	h := newTwoListeners(t, true, false, func(o *Options) { o.loops, o.Deflate = 2, true; o.Log = slog.New(slog.NewTextHandler(t.Output(), nil)) })
-	go func() { // nobody else looks
-		for {
-			select {
-			case <-h.opened:
-			case <-h.closed:
-			case <-t.Context().Done():
-				return
-			}
-		}
-	}()
+	go h.ignoreReaders(t.Context().Done())
 	h.get("/livez").want(200)
 	goroutines, files := runtime.NumGoroutine(), openFiles()
 	warm := length / 4
@@ -81,6 +75,11 @@ func (h *twoListeners) soak(length time.Duration) {
 		c.push()
 		_ = c.conn.SetDeadline(time.Time{})
 		readers.Go(func() { c.wantAll() })
+	}
+	multiplexed := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: h.pool}, ForceAttemptHTTP2: true}
+	defer multiplexed.CloseIdleConnections()
+	for range 2 {
+		readers.Go(streamOver(h.t, multiplexed, "https://"+h.addr+"/v1/events?topic=soak.0&envelope=1").wantAll)
 	}
 	for i := range soakClients {
 		clients.Go(func() {
@@ -124,6 +123,29 @@ func (c *wsClient) wantAll() {
 		}
 		before = p.Event.Offset
 		if e, err := p.Event.Event(); err == nil && string(e.Data) == "last" {
+			return
+		}
+	}
+}
+
+// wantAll reads envelopes up to the last event, and checks that none is missing.
+func (s *stream) wantAll() {
+	defer s.stop()
+	for before := uint64(0); ; {
+		line, err := s.in.ReadBytes('\n')
+		if err != nil {
+			s.t.Errorf("a stream that behaves: got %v", err)
+			return
+		}
+		var e wire.Envelope
+		if data, ok := bytes.CutPrefix(line, []byte("data: ")); !ok || json.Unmarshal(data, &e) != nil || e.Offset == 0 {
+			continue
+		}
+		if before != 0 && e.Offset != before+1 {
+			s.t.Errorf("a stream that behaves: got offset %d after %d", e.Offset, before)
+			return
+		}
+		if before = e.Offset; texts([]wire.Envelope{e})[0] == "last" {
 			return
 		}
 	}
@@ -173,15 +195,18 @@ func (h *twoListeners) misbehave(secure bool) {
 	defer tcp.Close()
 	_ = tcp.SetDeadline(time.Now().Add(soakPatience))
 	_ = tcp.(*net.TCPConn).SetReadBuffer(1 << (10 + rand.IntN(8)))
-	conn := tcp
+	conn, request, protocols := tcp, soakRequest(), []string(nil)
+	if rand.IntN(3) == 0 {
+		request, protocols = soakFrames(), []string{"h2"}
+	}
 	if secure {
 		if rand.IntN(20) == 0 { // in the middle of a handshake
 			_, _ = tcp.Write([]byte("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03")[:rand.IntN(12)])
 			return
 		}
-		conn = tls.Client(tcp, &tls.Config{RootCAs: h.pool, ServerName: "127.0.0.1"})
+		conn = tls.Client(tcp, &tls.Config{RootCAs: h.pool, ServerName: "127.0.0.1", NextProtos: protocols})
 	}
-	if inPieces(conn, soakRequest()) != nil {
+	if inPieces(conn, request) != nil {
 		return
 	}
 	in := bufio.NewReaderSize(conn, 16+rand.IntN(4<<10))
@@ -208,6 +233,32 @@ func soakRequest() string {
 	}
 	request := requests[rand.IntN(len(requests))]
 	return request[:len(request)-rand.IntN(2)*rand.IntN(len(request))]
+}
+
+// soakFrames returns random frames of an HTTP/2 client, complete or not.
+func soakFrames() string {
+	f := edgetest.NewFrames(edgetest.InitialWindow(1<<rand.IntN(24)-1)).Window(0, 1<<rand.IntN(24))
+	for i := range uint32(1 + rand.IntN(8)) {
+		id, path := 2*i+1, fmt.Sprint("/v1/events?topic=soak.", rand.IntN(soakTopics))
+		switch rand.IntN(5) {
+		case 0:
+			f.Get(id, path+"&after=-50", "accept", "text/event-stream")
+		case 1:
+			f.Get(id, path+"&wait=1s&after=latest")
+		case 2:
+			f.Get(id, path+"&after=earliest")
+		default:
+			f.Post(id, "/v1/topics/other/events", "content-type", "text/plain").Data(id, rand.IntN(2) == 0, strings.Repeat("x", 1<<rand.IntN(13)))
+		}
+		switch earlier := 2*rand.Uint32N(i+1) + 1; rand.IntN(6) {
+		case 0:
+			f.Reset(earlier)
+		case 1:
+			f.Window(earlier, rand.Uint32N(2)<<rand.IntN(20))
+		}
+	}
+	frames := f.Take()
+	return frames[:len(frames)-rand.IntN(2)*rand.IntN(len(frames))]
 }
 
 // inPieces writes a text in pieces.

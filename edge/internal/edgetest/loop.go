@@ -1,5 +1,6 @@
 // Package edgetest has the fakes that the tests of the edge's layers share: an event loop
-// that a test runs turn by turn, its sockets, a log in memory, and a catalog for a real broker.
+// that a test runs turn by turn, its sockets, a log in memory, a catalog for a real broker,
+// and the frames of an HTTP/2 client.
 package edgetest
 
 import (
