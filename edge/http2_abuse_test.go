@@ -129,19 +129,25 @@ func (s *abuseSite) wantHeapWithinBudget(t *testing.T) {
 
 // floods add the frames of one step. id is unused so far, and stream 1 is an open upload.
 var floods = map[string]func(f *edgetest.Frames, id uint32){
-	"resets":               func(f *edgetest.Frames, id uint32) { f.Get(id, waitingPoll).Reset(id) },
-	"provoked resets":      func(f *edgetest.Frames, id uint32) { f.Get(id, waitingPoll).Window(id, 0) },
-	"malformed requests":   func(f *edgetest.Frames, id uint32) { f.Get(id, "/", "", "") },
-	"too many streams":     func(f *edgetest.Frames, id uint32) { f.Get(id, waitingPoll) },
-	"data after a reset":   func(f *edgetest.Frames, _ uint32) { f.Reset(1).Data(1, false, "x") },
-	"pings":                func(f *edgetest.Frames, _ uint32) { f.Ping() },
-	"settings":             func(f *edgetest.Frames, id uint32) { f.Settings(edgetest.InitialWindow(id)) },
-	"acknowledgements":     func(f *edgetest.Frames, _ uint32) { f.Raw(http2.FrameSettings, http2.FlagSettingsAck, 0, "") },
-	"priorities":           func(f *edgetest.Frames, id uint32) { f.Raw(http2.FramePriority, 0, id, "\x00\x00\x00\x01\x01") },
-	"priority updates":     func(f *edgetest.Frames, _ uint32) { f.Raw(http2.FramePriorityUpdate, 0, 0, "\x00\x00\x00\x01u=1") },
-	"window updates":       func(f *edgetest.Frames, _ uint32) { f.Window(0, 1).Window(1, 1) },
-	"empty data":           func(f *edgetest.Frames, _ uint32) { f.Data(1, false, "") },
-	"padding":              func(f *edgetest.Frames, _ uint32) { f.Raw(http2.FrameData, http2.FlagDataPadded, 1, "\x01\x00") },
+	"resets":             func(f *edgetest.Frames, id uint32) { f.Get(id, waitingPoll).Reset(id) },
+	"provoked resets":    func(f *edgetest.Frames, id uint32) { f.Get(id, waitingPoll).Window(id, 0) },
+	"malformed requests": func(f *edgetest.Frames, id uint32) { f.Get(id, "/", "", "") },
+	"too many streams":   func(f *edgetest.Frames, id uint32) { f.Get(id, waitingPoll) },
+	"data after a reset": func(f *edgetest.Frames, _ uint32) { f.Reset(1).Data(1, false, "x") },
+	"pings":              func(f *edgetest.Frames, _ uint32) { f.Ping() },
+	"settings":           func(f *edgetest.Frames, id uint32) { f.Settings(edgetest.InitialWindow(id)) },
+	"acknowledgements":   func(f *edgetest.Frames, _ uint32) { f.Raw(http2.FrameSettings, http2.FlagSettingsAck, 0, "") },
+	"priorities":         func(f *edgetest.Frames, id uint32) { f.Raw(http2.FramePriority, 0, id, "\x00\x00\x00\x01\x01") },
+	"priority updates":   func(f *edgetest.Frames, _ uint32) { f.Raw(http2.FramePriorityUpdate, 0, 0, "\x00\x00\x00\x01u=1") },
+	"window updates":     func(f *edgetest.Frames, _ uint32) { f.Window(0, 1).Window(1, 1) },
+	"empty data":         func(f *edgetest.Frames, _ uint32) { f.Data(1, false, "") },
+	"unwanted data": func(f *edgetest.Frames, id uint32) {
+		if id == 3 {
+			f.Headers(3, false, edgetest.Head("GET", waitingPoll)...)
+		}
+		f.Data(3, false, "x")
+	},
+	"padding":              func(f *edgetest.Frames, _ uint32) { f.Raw(http2.FrameData, http2.FlagDataPadded, 1, "\x02x\x00\x00") },
 	"unknown frames":       func(f *edgetest.Frames, _ uint32) { f.Raw(0x42, 0, 0, "") },
 	"empty continuations":  func(f *edgetest.Frames, id uint32) { continueBlock(f, id, "") },
 	"endless continuation": func(f *edgetest.Frames, id uint32) { continueBlock(f, id, strings.Repeat("\x82", 2000)) },
@@ -228,7 +234,7 @@ func TestAbuseOfHTTP2LeavesTheBudgetAndOtherClientsIntact(t *testing.T) {
 			before := s.metrics.Floods.Load()
 			s.during(t, abusers, func(conn net.Conn, f *edgetest.Frames) { flood(conn, f, step) })
 			if got := s.metrics.Floods.Load() - before; got != abusers {
-				t.Errorf("got %d connections closed for their frames, want %d", got, abusers)
+				t.Errorf("got %d connections ended for their frames, want %d", got, abusers)
 			}
 		})
 	}

@@ -134,7 +134,7 @@ func (s *script) request() {
 		s.Get(s.open(), "/v1/events?topic=a&wait=50s&after=latest")
 	case 2:
 		s.next += 2 // not one to return to: net/http takes it for idle
-		s.Headers(s.next, true, pick(r, edgetest.Head("GET", ""), edgetest.Head("GET", "/%zz"), edgetest.Head("GET", "/", "A", "b"), edgetest.Head("GET", "/", ":path", "/"), edgetest.Head("GET", "/", "a", "\n"))...)
+		s.Headers(s.next, true, pick(r, edgetest.Head("GET", ""), edgetest.Head("", "/"), edgetest.Head("GET", "/", "A", "b"), edgetest.Head("GET", "/", ":path", "/"), edgetest.Head("GET", "/", "a", "\n"))...)
 	default:
 		s.uploads = append(s.uploads, s.open())
 		s.Post(s.next, "/echo?n="+fmt.Sprint(s.next), "cookie", "a=1", "x-note", strings.Repeat("~", pick(r, 1, 2000, 20_000)), "cookie", "b=2")

@@ -27,6 +27,7 @@ import (
 	"github.com/pushd/pushd/edge/http2"
 	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/internal/fanout"
+	"github.com/pushd/pushd/edge/internal/h2"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/metrics"
 	"github.com/pushd/pushd/edge/internal/session"
@@ -216,6 +217,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	defer cut()
 	defer s.stop()
 	s.drain(ctx, window)
+	s.eachConn(h2.Warn)
 	s.loops.WaitIdle(ctx)
 	s.closeListeners()
 	s.loops.WaitIdle(ctx) // clients that came in the meantime

@@ -2,6 +2,7 @@ package h2
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -30,6 +31,9 @@ type conn struct {
 	window        int32 // bytes that the client accepts
 	initialWindow int32 // the same for a new stream
 
+	written    int32         // bytes of DATA since progressAt
+	progressAt time.Duration // the uptime at which a turn's worth of them was last complete
+
 	credit  credit
 	work    int32         // since the last yield; see workPerTurn
 	replies int32         // bytes that were added to the present backlog
@@ -37,7 +41,8 @@ type conn struct {
 
 	greeting greeting
 	ending   ending
-	partial  bool // the start of a frame is buffered
+	partial  partial
+	flooded  bool // it has been counted for excessive frames
 	holds    bool // a drain waits for it
 }
 
@@ -50,6 +55,16 @@ const (
 	greeted
 )
 
+// partial is the kind of incomplete frame that is buffered.
+type partial uint8
+
+const (
+	noPartial partial = iota
+	partialUnverified
+	partialFrame
+	partialData
+)
+
 // Consume implements [loop.Handler].
 func (c *conn) Consume(b []byte) int {
 	if c.work >= workPerTurn {
@@ -57,7 +72,7 @@ func (c *conn) Consume(b []byte) int {
 		return 0
 	}
 	n, err := c.measure(b)
-	if c.trackPartial(b, n == 0 && err == nil); c.partial {
+	if c.trackPartial(b, n == 0 && err == nil); c.partial != noPartial {
 		return 0
 	}
 	if err == nil {
@@ -98,17 +113,30 @@ func (c *conn) measure(b []byte) (int, error) {
 	return 0, nil
 }
 
-// trackPartial limits the time and memory of an incomplete frame.
-func (c *conn) trackPartial(b []byte, partial bool) {
-	switch o := &c.server.options; {
-	case partial && (len(b) < frameHeaderBytes || frameType(b) != http2.FrameData):
-		c.raw.ReceivingUnverified(len(b), o.HeadTimeout)
-	case partial:
-		c.raw.ReceivingUnverified(len(b), o.BodyTimeout)
-	case c.partial:
+// trackPartial limits the time and memory of an incomplete frame. One frame of a connection with streams is not
+// unverified input, or strangers could end those streams by filling the pool. Its buffer may be large, so it is shed
+// like a large message.
+func (c *conn) trackPartial(b []byte, incomplete bool) {
+	is := partialFrame
+	switch {
+	case !incomplete:
+		is = noPartial
+	case len(c.streams) == 0, len(b) > frameHeaderBytes+maxFrameBytes:
+		is = partialUnverified
+	case len(b) >= frameHeaderBytes && frameType(b) == http2.FrameData:
+		is = partialData
+	}
+	if c.partial != is && c.partial != noPartial {
 		c.raw.Receiving(0, 0)
 	}
-	c.partial = partial
+	switch c.partial = is; is {
+	case partialUnverified:
+		c.raw.ReceivingUnverified(len(b), c.server.options.HeadTimeout)
+	case partialFrame:
+		c.raw.Receiving(loop.Allowance+len(b), c.server.options.HeadTimeout)
+	case partialData:
+		c.raw.Receiving(loop.Allowance+len(b), c.server.options.BodyTimeout)
+	}
 }
 
 // AbortInput implements [loop.Aborter].
@@ -128,7 +156,7 @@ func (c *conn) Handle(e loop.Event) {
 		c.replies = 0
 		c.raw.ExpireAfter(c.patience())
 	case loop.Flushed:
-		if c.finished() {
+		if c.finished() && c.holds {
 			c.since = c.server.now()
 		}
 		c.rearm()
@@ -140,12 +168,31 @@ func (c *conn) Handle(e loop.Event) {
 	}
 }
 
-// spend returns an error if the client has used up its credit.
-func (c *conn) spend(points int64) error {
-	if !c.credit.spend(points, c.server.now()) {
+// spend returns an error if the client's debt is too high. Before that, the connection only stops accepting requests:
+// it may be a proxy's, whose other users keep their streams.
+func (c *conn) spend(points int) error {
+	switch left := c.credit.spend(int64(points), c.server.now()); {
+	case left < -creditBurst:
 		return errExcessive
+	case left < 0:
+		c.countFlood()
+		c.stopAccepting()
 	}
 	return nil
+}
+
+func (c *conn) countFlood() {
+	if !c.flooded {
+		c.flooded = true
+		c.server.options.Metrics.Floods.Add(1)
+	}
+}
+
+// progress counts bytes of DATA frames.
+func (c *conn) progress(n int) {
+	if c.written += int32(n); c.written >= turnBytes {
+		c.written, c.progressAt = 0, c.server.now()
+	}
 }
 
 // frames returns the framer that writes to this connection.
@@ -153,7 +200,8 @@ func (c *conn) frames() *http2.Framer { return c.server.output.framerOf(c) }
 
 // send writes frames to the socket. Only control frames are added to a backlog, so a client that provokes many
 // and reads none loses its connection.
-func (c *conn) send(frames []byte) {
+func (c *conn) send(vector *[1][]byte) {
+	frames := vector[0]
 	if c.ending != closed {
 		c.raw.Flush() // a cork would hide a full socket from the streams
 	}
@@ -161,13 +209,15 @@ func (c *conn) send(frames []byte) {
 		return
 	}
 	if c.raw.Backlog() > 0 {
-		if c.replies += int32(len(frames)); c.replies > maxUnreadReplies {
-			c.server.options.Metrics.Floods.Add(1)
+		if c.replies += int32(len(frames) + replyBytes); c.replies > maxUnreadReplies {
+			c.countFlood()
 			c.raw.Close()
 			return
 		}
 	}
-	c.raw.Send(frames)
+	if n, err := c.raw.Write(vector[:]); err == nil && n < len(frames) {
+		c.raw.Queue(slices.Clone(frames[n:])) // unlike Send, also without memory: the rest is small, and all streams depend on it
+	}
 }
 
 // refund gives bytes of DATA frames back to the connection's window.

@@ -37,9 +37,20 @@ func Drain(raw *loop.Conn) {
 	}
 }
 
-// Serves reports whether a connection speaks HTTP/2.
-func Serves(raw *loop.Conn) bool {
-	_, ok := raw.Handler().(*conn)
+// Warn tells the client of an HTTP/2 connection to send no more requests. It ignores other connections.
+func Warn(raw *loop.Conn) {
+	if c, ok := raw.Handler().(*conn); ok {
+		c.warn()
+	}
+}
+
+// Abandon tells the client of an HTTP/2 connection which requests it can safely retry, before the loop stops. It
+// returns false for other connections.
+func Abandon(raw *loop.Conn) bool {
+	c, ok := raw.Handler().(*conn)
+	if ok {
+		c.stopAccepting()
+	}
 	return ok
 }
 
@@ -80,7 +91,7 @@ func (c *conn) finished() bool { return c.ending == refusing && len(c.streams) =
 // fail ends the connection after an error of the client.
 func (c *conn) fail(code http2.ErrCode) {
 	if code == http2.ErrCodeEnhanceYourCalm {
-		c.server.options.Metrics.Floods.Add(1)
+		c.countFlood()
 	}
 	c.close(code)
 }
@@ -106,6 +117,8 @@ func (c *conn) rearm() {
 	}
 	limit := c.server.options.IdleTimeout
 	switch {
+	case c.finished() && c.server.options.IsDraining(): // the kernel may still be sending, and would stop if input followed the close
+		limit = max(goAwayTimeout, c.progressAt+netpoll.CloseTimeout-c.since)
 	case c.ending == warned, c.finished():
 		limit = goAwayTimeout
 	case c.greeting != greeted:
@@ -134,7 +147,7 @@ func (c *conn) expired() {
 		c.raw.Close()
 	case c.ending == warned:
 		c.stopAccepting()
-	case c.finished():
+	case c.finished() && c.holds:
 		c.raw.Close()
 	case c.greeting != greeted:
 		o.Metrics.Reached.Add(limits.Handshake)

@@ -21,14 +21,15 @@ func (c *conn) receive(b []byte) error {
 		return nil
 	case c.greeting == awaitsSettings && frameType(b) != http2.FrameSettings:
 		return errProtocol
-	case c.finished():
-		return c.spend(1) // a reply could keep the connection open
 	case frameType(b) == http2.FrameHeaders:
 		h, err := c.server.parser.headers(b, c.decoder)
 		if err != nil {
 			return err
 		}
 		c.work += int32(h.bytes + blockWork*len(b))
+		if err := c.spend(max(h.bytes, len(b)) / bytesPerPoint); err != nil {
+			return err
+		}
 		return c.receiveHeaders(h)
 	}
 	f, err := c.server.parser.frame(b)
@@ -76,7 +77,7 @@ func (c *conn) receiveSettings(f *http2.SettingsFrame) error {
 	case f.NumSettings() > maxSettings:
 		return errExcessive
 	}
-	before := c.initialWindow
+	before, highest := c.initialWindow, c.initialWindow
 	for i := range f.NumSettings() {
 		s := f.Setting(i)
 		if err := s.Valid(); err != nil {
@@ -84,12 +85,14 @@ func (c *conn) receiveSettings(f *http2.SettingsFrame) error {
 		}
 		if s.ID == http2.SettingInitialWindowSize {
 			c.initialWindow = int32(s.Val)
+			highest = max(highest, c.initialWindow)
 		}
 	}
 	for _, s := range c.streams {
-		if !widen(&s.window, c.initialWindow-before) {
+		if !widen(&s.window, highest-before) {
 			return errFlowControl
 		}
+		s.window -= highest - c.initialWindow
 	}
 	_ = c.frames().WriteSettingsAck()
 	if c.greeting != greeted {
@@ -173,11 +176,12 @@ func (c *conn) receiveData(f *http2.DataFrame) error {
 		c.refund(int(f.Length))
 		return streamError(f.StreamID, http2.ErrCodeStreamClosed)
 	}
+	useless := s.body.dropped || 2*len(f.Data()) <= int(f.Length) // also if it is empty, or mostly padding
 	if err := s.receiveData(f); err != nil {
 		c.refund(int(f.Length))
 		return err
 	}
-	if len(f.Data()) == 0 && !f.StreamEnded() {
+	if useless && !f.StreamEnded() {
 		return c.spend(1)
 	}
 	return nil

@@ -1,7 +1,6 @@
 package h2
 
 import (
-	"net/http"
 	"slices"
 
 	"golang.org/x/net/http2"
@@ -12,25 +11,26 @@ import (
 
 // open begins the stream of a request.
 func (c *conn) open(h *head) error {
+	if c.ending == warned && c.server.now()-c.since > goAwayTimeout { // a backlog has replaced that deadline
+		c.stopAccepting()
+	}
 	id := h.StreamID
 	switch {
 	case h.dependency == id:
 		return streamError(id, http2.ErrCodeProtocol)
-	case c.ending >= refusing, len(c.streams) >= maxStreams, c.live >= maxLiveStreams, c.rejects():
+	case len(c.streams) >= maxStreams, c.live >= maxLiveStreams:
 		return streamError(id, http2.ErrCodeRefusedStream)
+	case c.ending >= refusing, c.rejects(): // no fault of the client
+		c.reset(id, http2.ErrCodeRefusedStream)
+		return c.spend(1)
 	}
-	var r *http.Request
-	length := int64(unknownLength)
-	if h.tooLarge() {
-		if err := c.spend(costlyFrame); err != nil {
-			return err
-		}
-	} else if r, length = parseRequest(h, &c.server.names); r == nil {
+	r, length, err := parseRequest(h, &c.server.names)
+	if err == errMalformed {
 		return malformed(id)
 	}
 	s := newStream(c, h, r, length)
-	c.streams, c.servedID = append(c.streams, s), id
-	c.server.arrivals = append(c.server.arrivals, arrival{s, r})
+	c.streams, c.servedID, c.work = append(c.streams, s), id, c.work+requestWork
+	c.server.arrivals = append(c.server.arrivals, arrival{s, r, err})
 	c.rearm()
 	return nil
 }
@@ -100,8 +100,11 @@ func (c *conn) rejects() bool {
 	}
 	held := c.charged
 	for _, s := range c.streams {
-		if s.raw != nil {
-			held += s.raw.Backlog()
+		if s.raw == nil {
+			continue
+		}
+		if held += s.raw.Backlog(); s.raw.Admitted() {
+			held -= min(int(s.charged), readerBytes)
 		}
 	}
 	if held <= limit {

@@ -3,6 +3,7 @@ package h2
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -47,10 +48,10 @@ func TestEveryWaitOfAConnectionEnds(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t)
 			c := tt.begin(s)
-			if s.Pass(tt.limit - time.Second); !Serves(c.socket.Conn) {
+			if s.Pass(tt.limit - time.Second); !c.served() {
 				t.Errorf("%s: closed before %v", name, tt.limit)
 			}
-			if s.Pass(2 * time.Second); Serves(c.socket.Conn) {
+			if s.Pass(2 * time.Second); c.served() {
 				t.Errorf("%s: open after %v", name, tt.limit)
 			}
 		})
@@ -161,6 +162,12 @@ func TestUnderPressureOnlyAConnectionThatHoldsMuchIsRefused(t *testing.T) {
 	s.server.memory.Add(edgetest.MemoryBytes / 4)
 	modest.open(10)
 	modest.want()
+	s.serve = func(k *call) { k.conn.Admit(maxStreams) }
+	proxy := s.dial()
+	for id := uint32(1); id < 2*maxStreams; id += 2 {
+		proxy.Get(id, "/")
+		proxy.want()
+	}
 }
 
 func TestCreditLastsForWhatBusyClientsSend(t *testing.T) {
@@ -213,4 +220,72 @@ func TestHeadersThatExpandAreSpreadOverTurns(t *testing.T) {
 	if c.want(); len(s.calls) != 100 || s.used() < 100*7*3900 {
 		t.Errorf("got %d requests and %d bytes in use, want 100 with their headers", len(s.calls), s.used())
 	}
+}
+
+func TestRequestsAreSpreadOverTurns(t *testing.T) {
+	s := newSite(t)
+	c := s.dial()
+	for i := range uint32(maxStreams) {
+		c.Get(2*i+1, "/")
+	}
+	c.socket.Input = c.Take()
+	if s.Turn(); len(s.calls) > 32 {
+		t.Errorf("got %d requests in one turn, want at most 32", len(s.calls))
+	}
+}
+
+// Each of these clients stays within all other limits, and waits for the node between its steps.
+func TestAConnectionWithoutCreditKeepsItsStreamsUnlessItGoesOn(t *testing.T) {
+	page := streamHead + strings.Repeat("x", 1<<20)
+	for name, step := range map[string]func(*client, uint32){
+		"early resets": func(c *client, id uint32) { c.Get(id, "/").Reset(id) },
+		"oversized heads": func(c *client, id uint32) {
+			c.Get(id, "/", slices.Repeat([]string{"a", strings.Repeat("x", 3000)}, 12)...)
+		},
+		"abandoned responses": func(c *client, id uint32) {
+			c.Get(id, "/")
+			c.flush()
+			if k := c.site.calls[len(c.site.calls)-1]; k != c.site.calls[0] && !k.released {
+				k.send(page)
+			}
+			c.Reset(id)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSite(t)
+			c := s.dial(edgetest.InitialWindow(0))
+			bystander, id := c.open(1)[0], uint32(3)
+			for ; s.metrics.Floods.Load() == 0; id += 2 {
+				if step(c, id); id > creditBurst/2 {
+					t.Fatalf("%s: the connection still has credit after %d streams", name, id/2)
+				}
+				c.flush()
+			}
+			if got := strings.Join(c.exchange(), ","); !strings.Contains(got, "NO_ERROR") || bystander.released {
+				t.Fatalf("%s: got no GOAWAY or a closed stream, want the opposite", name)
+			}
+			for range creditBurst + 1 {
+				c.Raw(0x42, 0, 0, "")
+			}
+			c.wantLast("ENHANCE_YOUR_CALM")
+		})
+	}
+}
+
+func TestADrainLetsTheKernelSendALargeResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		c := s.dial()
+		k := c.open(1)[0]
+		k.send(streamHead + strings.Repeat("x", 50<<10))
+		k.conn.Linger()
+		s.draining = true
+		Drain(c.socket.Conn)
+		s.Pass(4 * time.Second)
+		c.Ping()
+		c.wantLast("0 PING ack")
+		if s.Pass(2 * time.Second); !c.socket.Conn.Closed() {
+			t.Error("got an open connection after 6s, want it closed")
+		}
+	})
 }

@@ -11,13 +11,13 @@ type credit struct {
 
 func newCredit(now time.Duration) credit { return credit{creditBurst, now} }
 
-// spend reports whether there were enough points.
-func (c *credit) spend(points int64, now time.Duration) bool {
+// spend returns the points that are left, which may be a debt.
+func (c *credit) spend(points int64, now time.Duration) (left int64) {
 	if c.points < creditBurst {
 		c.points = min(creditBurst, c.points+(now-c.at).Milliseconds()*creditPerSecond/1000)
 	}
 	c.points, c.at = c.points-points, now
-	return c.points >= 0
+	return c.points
 }
 
 // reward adds the points for a frame of a response.

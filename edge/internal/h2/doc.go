@@ -11,12 +11,13 @@
 //     [Server.StartRequests], and everything else reaches a stream through [loop.Conn.Notify].
 //   - The connections of a loop share a parser, an encoder and an output buffer. The parser gets only whole frames and
 //     header blocks, and is replaced after an error. The encoder has no dynamic table. The buffer has one owner.
-//   - A stream writes nothing while the socket or a window is full, so its data waits by reference in its own backlog.
+//   - A stream writes nothing while the socket or a window is full, so its data waits in its own backlog.
 //     Waiting streams take turns.
 //   - A body ends only after END_STREAM, and only if it has the declared length. A response that is cut short ends
 //     with RST_STREAM.
 //   - A stream is counted and charged to the memory budget until its last job has returned, also after a reset.
-//   - Every frame that serves no request costs credit, and a connection without credit is closed.
+//   - Every frame that serves no request costs credit, and a connection without credit accepts no requests.
+//     If it goes on, it is closed.
 //
 // There is no server push, no extended CONNECT and no prioritization. limits.go has all limits, and DESIGN.md the
 // reasons.

@@ -1,6 +1,7 @@
 package h2
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -68,8 +69,8 @@ func (s *site) ServeStream(c *loop.Conn, r *http.Request) {
 	}
 }
 
-func (s *site) RefuseStream(c *loop.Conn, _ error) {
-	c.Send([]byte("HTTP/1.1 431 Too Large\r\nContent-Length: 0\r\n\r\n"))
+func (s *site) RefuseStream(c *loop.Conn, err error) {
+	c.Send(fmt.Appendf(nil, "HTTP/1.1 %d Refused\r\nContent-Length: 0\r\n\r\n", protocol.CodeOf(err).Status()))
 }
 
 func (s *site) used() int {
@@ -113,6 +114,12 @@ func (s *site) dial(settings ...http2.Setting) *client {
 	c := s.accept(settings...)
 	c.want("0 SETTINGS", "0 WINDOW_UPDATE 2031617", "0 SETTINGS ack")
 	return c
+}
+
+// served reports whether the connection is neither closed nor lingering.
+func (c *client) served() bool {
+	_, ok := c.socket.Conn.Handler().(*conn)
+	return ok
 }
 
 func (c *client) flush() {

@@ -46,7 +46,7 @@ func FuzzConnection(f *testing.F) {
 		c.socket.Full = false
 		other.Get(1, "/")
 		other.want("1 HEADERS 200 end")
-		wantValidStreams(t, c.socket.Got, Serves(c.socket.Conn))
+		wantValidStreams(t, c.socket.Got, c.served())
 		c.socket.Conn.Close()
 		other.socket.Conn.Close()
 		s.Settle()

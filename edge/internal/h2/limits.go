@@ -32,16 +32,19 @@ const (
 	refundBytes  = 32 << 10         // read bytes for which a WINDOW_UPDATE is sent
 
 	maxUnreadReplies = 32 << 10 // bytes of control frames behind a full socket
+	replyBytes       = 100      // what each write of them adds to a backlog
 )
 
-// A connection's credit, in points. A frame that serves no request costs one.
+// A connection's credit, in points. A frame that serves no request costs one. Without credit, a connection accepts no
+// more requests. With a debt of creditBurst, it is closed.
 const (
 	creditBurst     = 10_000
 	creditPerSecond = 1_000   // up to creditBurst
 	maxCredit       = 100_000 // with what responses have earned
 
-	costlyFrame = 10          // SETTINGS, a stream error, an oversized head, or an early reset
-	earlyReset  = time.Second // the age below which a stream without a response is reset early
+	costlyFrame   = 10          // SETTINGS, a stream error, an oversized head, or an early reset
+	earlyReset    = time.Second // the age below which a stream without a response is reset early
+	bytesPerPoint = 4 << 10     // of a header block, and of a response that was encoded and not sent
 
 	frameReward    = 4   // for a frame of a response, which the client may acknowledge
 	bytesPerReward = 128 // and a point for so many of its bytes; a frame that a window cuts to fewer earns nothing
@@ -51,6 +54,7 @@ const (
 const (
 	workPerTurn  = 128 << 10     // bytes of decoded headers, after which other connections are served
 	frameWork    = 256           // what any frame counts as
+	requestWork  = 8 << 10       // what a request counts as, since its response may be encoded in the same turn
 	blockWork    = 4             // what a byte of a header block counts as
 	turnBytes    = maxFrameBytes // that a stream writes while others wait
 	flushBytes   = 32 << 10      // that are collected before the socket is tried
@@ -69,4 +73,5 @@ const (
 
 	// A connection whose streams hold more opens no others while the node sheds load.
 	sheddingBytes = 256 << 10
+	readerBytes   = 4 << 10 // of each subscriber do not count for that: the node limits subscribers by itself
 )

@@ -14,6 +14,7 @@ import (
 type output struct {
 	owner  *conn // nil: buffer is empty
 	buffer bytes.Buffer
+	vector [1][]byte // for the write of buffer
 	framer *http2.Framer
 
 	block   bytes.Buffer
@@ -37,11 +38,11 @@ func (o *output) framerOf(c *conn) *http2.Framer {
 }
 
 func (o *output) flush() {
-	c, frames := o.owner, o.buffer.Bytes()
-	o.owner = nil
+	c := o.owner
+	o.owner, o.vector[0] = nil, o.buffer.Bytes()
 	o.buffer.Reset() // nothing writes frames during send
 	if c != nil {
-		c.send(frames)
+		c.send(&o.vector)
 	}
 }
 

@@ -2,6 +2,7 @@ package h2
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -10,6 +11,9 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 	"golang.org/x/net/http2/hpack"
+
+	"github.com/pushd/pushd/edge/http1"
+	"github.com/pushd/pushd/protocol"
 )
 
 // unknownLength is the length of a body without Content-Length.
@@ -18,21 +22,28 @@ const unknownLength = -1
 // target is the pseudo-header fields of a request (RFC 9113 §8.3.1).
 type target struct{ method, scheme, authority, path string }
 
-// parseRequest returns a request and the length that it declares, or nil if it is malformed. The body of a GET or HEAD is
-// not passed on, because no route reads it.
-func parseRequest(h *head, canonical *names) (r *http.Request, length int64) {
+// errMalformed is for a request that violates HTTP/2 itself (RFC 9113 §8.1.1).
+var errMalformed = errors.New("the request is malformed")
+
+// parseRequest returns a request and the length that it declares. An error other than errMalformed is the response. The
+// body of a GET or HEAD is not passed on, because no route reads it.
+func parseRequest(h *head, canonical *names) (r *http.Request, length int64, err error) {
+	if h.tooLarge() {
+		return nil, unknownLength, protocol.HeadTooLarge.Errorf("the URL and headers have more than %d bytes", http1.MaxHeaderBytes)
+	}
 	t, fields, ok := parseTarget(h.fields)
 	if !ok || slices.ContainsFunc(fields, isInvalid) {
-		return nil, 0
+		return nil, 0, errMalformed
 	}
 	header := makeHeader(fields, canonical)
+	host := cmp.Or(t.authority, header.Get("Host"))
 	length, ok = declaredLength(header["Content-Length"])
-	if !ok || length > 0 && h.endsStream() {
-		return nil, 0
+	if !ok || length > 0 && h.endsStream() || strings.ContainsAny(host, "@ \t") {
+		return nil, 0, errMalformed
 	}
-	host, u := cmp.Or(t.authority, header.Get("Host")), t.url()
-	if u == nil || strings.Contains(host, "@") {
-		return nil, 0
+	u, err := t.url()
+	if err != nil {
+		return nil, length, err
 	}
 	delete(header, "Host")
 	r = &http.Request{
@@ -40,9 +51,11 @@ func parseRequest(h *head, canonical *names) (r *http.Request, length int64) {
 		Proto: "HTTP/2.0", ProtoMajor: 2, Body: http.NoBody, Close: true,
 	}
 	if !h.endsStream() && t.method != http.MethodGet && t.method != http.MethodHead {
-		r.ContentLength = cmp.Or(length, unknownLength) // a handler waits for the end of an empty body, too
+		if r.ContentLength = length; length == 0 {
+			r.TransferEncoding = []string{"chunked"} // so that a handler waits for the end of an empty body, too
+		}
 	}
-	return r, length
+	return r, length, nil
 }
 
 // parseTarget returns the leading pseudo-header fields, and the other fields.
@@ -69,19 +82,21 @@ func parseTarget(fields []hpack.HeaderField) (t target, rest []hpack.HeaderField
 	return t, fields, httpguts.ValidHeaderFieldName(t.method)
 }
 
-// url returns nil if the target is invalid.
-func (t target) url() *url.URL {
+// url parses the target. Browsers and proxies pass a bad escape on, so that gets a response.
+func (t target) url() (*url.URL, error) {
 	switch {
 	case t.method == http.MethodConnect && t.scheme == "" && t.path == "" && t.authority != "": // RFC 9113 §8.5
-		return &url.URL{Host: t.authority}
+		return &url.URL{Host: t.authority}, nil
 	case t.method == http.MethodConnect, t.scheme != "http" && t.scheme != "https", t.path != "*" && !strings.HasPrefix(t.path, "/"):
-		return nil
+		return nil, errMalformed
 	}
 	u, err := url.ParseRequestURI(t.path)
-	if err != nil {
-		return nil
+	if escape, ok := errors.AsType[url.EscapeError](err); ok {
+		return nil, protocol.BadRequest.Errorf("%v; write a literal %% in a URL as %%25", escape)
+	} else if err != nil {
+		return nil, errMalformed
 	}
-	return u
+	return u, nil
 }
 
 // isInvalid reports whether a field is not a valid regular one (RFC 9113 §8.2).

@@ -189,3 +189,34 @@ func TestWithTightMemoryOnlyALargeUnreadBodyIsRejected(t *testing.T) {
 		t.Errorf("got the errors %v and %v, want only the second", small.aborted, large.aborted)
 	}
 }
+
+func TestAnEmptyBodyKeepsItsDeclaredLengthAndEnds(t *testing.T) {
+	s := newSite(t)
+	c := s.dial()
+	c.Post(1, "/", "content-length", "0").Data(1, true, "")
+	if c.want(); s.calls[0].ContentLength != 0 || s.calls[0].ends != 1 {
+		t.Errorf("got the length %d and %d ends, want 0 and 1", s.calls[0].ContentLength, s.calls[0].ends)
+	}
+}
+
+func TestABadEscapeGetsAResponseAndItsBodyMayStopEarly(t *testing.T) {
+	c := newSite(t).dial()
+	c.Post(1, "/100%", "content-length", "10")
+	c.want("1 HEADERS 400 end")
+	c.Data(1, true, "")
+	c.want()
+}
+
+func TestAFullPoolSparesHalfAFrameOfAConnectionWithStreams(t *testing.T) {
+	s := newSite(t)
+	uploader, stranger := s.dial(), s.dial()
+	upload := uploader.Post(1, "/").Data(1, true, "body").Take()
+	uploader.socket.Input, stranger.socket.Input = upload[:len(upload)-1], "\x00"
+	s.Settle()
+	s.server.memory.Unverified.Hold(func() {}).Resize(edgetest.MemoryBytes)
+	stranger.want("0 GOAWAY 0 ENHANCE_YOUR_CALM")
+	uploader.socket.Input = upload[len(upload)-1:]
+	if uploader.want(); string(s.calls[0].body) != "body" {
+		t.Errorf("got the body %q, want all of it", s.calls[0].body)
+	}
+}

@@ -46,7 +46,7 @@ func TestStreamsOfAConnectionShareAWrite(t *testing.T) {
 	s.serve = func(k *call) { k.send(emptyHead) }
 	c := s.dial()
 	before := c.socket.Writes
-	if c.open(100); c.socket.Writes != before+1 {
+	if c.open(10); c.socket.Writes != before+1 {
 		t.Errorf("got %d writes, want 1", c.socket.Writes-before)
 	}
 }
@@ -109,6 +109,28 @@ func TestAWindowThatOpensByBytesIsAStall(t *testing.T) {
 		}
 		if dribbled, slow := calls[0].conn.Stalled(stallTimeout), calls[1].conn.Stalled(stallTimeout); !dribbled || slow {
 			t.Errorf("got the stalls %v and %v, want only the first", dribbled, slow)
+		}
+	})
+}
+
+func TestStreamsThatShareASlowLinkHaveNotStalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newSite(t).dial(edgetest.InitialWindow(maxWindow))
+		calls := c.open(100)
+		for _, k := range calls {
+			k.send(streamHead + strings.Repeat("x", 100<<10))
+		}
+		for range 2 * stallTimeout / time.Second {
+			c.Window(0, turnBytes)
+			c.flush()
+			c.site.Pass(time.Second)
+		}
+		last := calls[len(calls)-1].conn
+		if last.Stalled(stallTimeout) {
+			t.Error("got a stall while the client reads other streams, want none")
+		}
+		if c.site.Pass(stallTimeout); !last.Stalled(stallTimeout) {
+			t.Error("got no stall after the client has stopped reading, want one")
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/metrics"
+	"github.com/pushd/pushd/edge/netpoll"
 )
 
 // Router serves the requests of streams. It sets the handler of the stream's connection.
@@ -47,7 +48,8 @@ type Server struct {
 // arrival is a request that has not been passed to the router yet.
 type arrival struct {
 	stream  *stream
-	request *http.Request // nil: its head is too large
+	request *http.Request // nil: it is refused
+	refusal error
 }
 
 // NewServer returns the server of a loop.
@@ -59,7 +61,7 @@ func NewServer(o Options) *Server {
 func (s *Server) Serve(raw *loop.Conn) {
 	c := &conn{
 		server: s, raw: raw, decoder: hpack.NewDecoder(headerTableBytes, s.parser.emit),
-		since: s.now(), credit: newCredit(s.now()), inflow: inflow{room: connWindow},
+		since: s.now(), progressAt: -netpoll.CloseTimeout, credit: newCredit(s.now()), inflow: inflow{room: connWindow},
 		window: defaultWindow, initialWindow: defaultWindow,
 	}
 	s.memory.Add(connBytes)
@@ -78,13 +80,17 @@ func (s *Server) StartRequests() {
 	for i, a := range s.arrivals {
 		s.arrivals[i] = arrival{}
 		if !a.stream.ended {
-			a.stream.start(a.request)
+			s.options.Loop.Guard(a.stream.conn.raw.ID(), func() { a.stream.start(a.request, a.refusal) })
 		}
 	}
 	s.arrivals = s.arrivals[:0]
 }
 
 // Flush sends the frames that are still buffered.
-func (s *Server) Flush() { s.output.flush() }
+func (s *Server) Flush() {
+	if c := s.output.owner; c != nil && c.ending != closed {
+		s.options.Loop.Guard(c.raw.ID(), s.output.flush)
+	}
+}
 
 func (s *Server) now() time.Duration { return s.options.Loop.Uptime() }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/pushd/pushd/edge/http1"
 	"github.com/pushd/pushd/edge/internal/loop"
-	"github.com/pushd/pushd/protocol"
 )
 
 // stream is the [loop.Stream] of one request and its response.
@@ -30,19 +29,20 @@ type stream struct {
 	wantsRead, wantsWrite bool
 	notified              bool // the loop is going to call Ready
 	isHead                bool
+	oversized             bool // its head was too large, so its response earns no credit
 	responding, responded bool // the final headers are sent; END_STREAM is sent
 	ended                 bool // it is closed, in the sense of RFC 9113 §5.1
 }
 
-// newStream returns the stream of a request, which is nil if its head is too large.
+// newStream returns the stream of a request, which is nil if it is refused.
 func newStream(c *conn, h *head, r *http.Request, length int64) *stream {
-	s := &stream{conn: c, id: h.StreamID, opened: c.server.now(), window: c.initialWindow, wantsRead: true}
+	s := &stream{conn: c, id: h.StreamID, opened: c.server.now(), window: c.initialWindow, wantsRead: true, oversized: h.tooLarge()}
 	s.isHead = slices.ContainsFunc(h.fields, func(f hpack.HeaderField) bool { return f.Name == ":method" && f.Value == http.MethodHead })
 	if r != nil {
 		s.request = int32(h.bytes) + int32(min(max(r.ContentLength, 0), firstReadBytes))
 	}
 	if !h.endsStream() {
-		s.body = &body{inflow: inflow{room: streamWindow}, left: length, dropped: r == nil || r.ContentLength == 0}
+		s.body = &body{inflow: inflow{room: streamWindow}, left: length, dropped: r == nil || !http1.HasBody(r)}
 	}
 	c.live++
 	s.recharge()
@@ -50,7 +50,7 @@ func newStream(c *conn, h *head, r *http.Request, length int64) *stream {
 }
 
 // start passes the request to the router. Memory is checked again, because the requests before it may have taken much.
-func (s *stream) start(r *http.Request) {
+func (s *stream) start(r *http.Request, refusal error) {
 	c, o := s.conn, &s.conn.server.options
 	if s.charged < int32(c.charged) && c.rejects() {
 		c.reset(s.id, http2.ErrCodeRefusedStream)
@@ -60,7 +60,7 @@ func (s *stream) start(r *http.Request) {
 	s.raw = raw
 	o.Loop.Guard(raw.ID(), func() {
 		if r == nil {
-			o.Router.RefuseStream(raw, protocol.HeadTooLarge.Errorf("the URL and headers have more than %d bytes", http1.MaxHeaderBytes))
+			o.Router.RefuseStream(raw, refusal)
 		} else {
 			o.Router.ServeStream(raw, r)
 		}
@@ -106,6 +106,11 @@ func (s *stream) notify() {
 	}
 }
 
+// AwaitsTurn implements [loop.Stream].
+func (s *stream) AwaitsTurn(d time.Duration) bool {
+	return !s.ended && s.window >= turnBytes && s.conn.progressAt >= 0 && s.conn.server.now()-s.conn.progressAt < d
+}
+
 // AddJobs implements [loop.Stream].
 func (s *stream) AddJobs(n int) {
 	s.jobs += int32(n)
@@ -114,6 +119,7 @@ func (s *stream) AddJobs(n int) {
 
 // Close implements [loop.Stream]. It resets an open stream, so that the client takes no part of a response for all of it.
 func (s *stream) Close() {
+	s.conn.credit.spend(int64(s.raw.Backlog()/bytesPerPoint), s.conn.server.now()) // the next frame meets the debt
 	s.raw = nil
 	switch {
 	case s.ended:

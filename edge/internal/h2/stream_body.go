@@ -57,7 +57,7 @@ func (s *stream) receiveData(f *http2.DataFrame) error {
 	switch {
 	case !b.inflow.take(f.Length):
 		return streamError(s.id, http2.ErrCodeFlowControl)
-	case !b.count(len(data), f.StreamEnded()):
+	case !b.count(len(data), f.StreamEnded() && !s.responded): // a client that has its response may stop early
 		return malformed(s.id)
 	}
 	if b.complete = f.StreamEnded(); b.dropped {

@@ -66,7 +66,7 @@ func (s *stream) writeNext(b []byte) (int, error) {
 		s.unsent -= int64(n)
 	}
 	if n == len(b) || n >= bytesPerReward {
-		s.conn.credit.reward(n)
+		s.reward(n)
 	}
 	s.writeData(b[:n], s.unsent == 0)
 	return n, nil
@@ -87,7 +87,7 @@ func (s *stream) writeHead(b []byte) (int, error) {
 	last := s.responding && (s.isHead || s.unsent == 0 || status == "204" || status == "304")
 	c.server.output.writeHead(c, s.id, last)
 	if s.responding {
-		c.credit.reward(0)
+		s.reward(0)
 		s.request = 0
 		s.dropBody() // a handler's response is written after it has returned
 	}
@@ -97,7 +97,14 @@ func (s *stream) writeHead(b []byte) (int, error) {
 	return n + len(end), nil
 }
 
+func (s *stream) reward(bytes int) {
+	if !s.oversized {
+		s.conn.credit.reward(bytes)
+	}
+}
+
 func (s *stream) writeData(b []byte, last bool) {
+	s.conn.progress(len(b))
 	s.window -= int32(len(b))
 	s.conn.window -= int32(len(b))
 	_ = s.conn.frames().WriteData(s.id, last, b)

@@ -91,7 +91,12 @@ func (c *Conn) Backlog() int {
 }
 
 // Stalled reports whether the socket has accepted none of its backlog for a duration.
+// A stream that waits for its turn has not stalled.
 func (c *Conn) Stalled(d time.Duration) bool {
+	return c.unmoved(d) && !(c.IsStream() && c.stream().AwaitsTurn(d))
+}
+
+func (c *Conn) unmoved(d time.Duration) bool {
 	return c.backlog != nil && c.loop.timers.Tick-c.backlog.tick >= uint32(d/schedule.TickLength)
 }
 

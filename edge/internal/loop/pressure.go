@@ -128,7 +128,7 @@ func (r *reclaimer) abort(c *Conn, reason *protocol.Error) {
 // shedBacklog closes a stalled connection whose memory is needed. It sends no notice, which
 // would not arrive.
 func shedBacklog(c *Conn) {
-	if !c.Stalled(shedAfter) {
+	if !c.unmoved(shedAfter) {
 		return
 	}
 	pinned := 0

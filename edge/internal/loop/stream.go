@@ -1,6 +1,8 @@
 package loop
 
 import (
+	"time"
+
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/protocol"
 )
@@ -24,6 +26,8 @@ type Stream interface {
 	Watch(read, write bool)
 	// Ready is called once after each [Conn.Notify].
 	Ready() Readiness
+	// AwaitsTurn reports whether only other streams, which the client has read within a duration, keep it from writing.
+	AwaitsTurn(time.Duration) bool
 	// AddJobs counts the connection's jobs, which may outlast it.
 	AddJobs(n int)
 }

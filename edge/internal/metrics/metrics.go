@@ -16,7 +16,7 @@ type Counters struct {
 	Accepted         atomic.Uint64 // connections
 	ToHTTP           atomic.Uint64 // connections passed to net/http
 	FailedHandshakes atomic.Uint64
-	Floods           atomic.Uint64 // HTTP/2 connections that were closed for excessive frames
+	Floods           atomic.Uint64 // HTTP/2 connections that were ended for excessive frames
 	Stalled          atomic.Uint64 // times that a subscriber's socket was full
 	Published        atomic.Uint64 // events
 	SharedReaders    atomic.Int64  // currently open
