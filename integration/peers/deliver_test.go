@@ -7,15 +7,18 @@ import (
 	"time"
 )
 
-const manyReaders = 10_000
+const (
+	manyReaders = 10_000
+	manyTopics  = 3500 // the crowds of all servers are connected at the same time
+)
 
 // loads are the ways of delivering that are compared.
 var loads = []load{
 	{name: "one topic, 10,000 WebSockets, an event at a time", kind: webSocket, readers: manyReaders, burst: 1, window: 1, timed: true},
 	{name: "one topic, 10,000 SSE streams, an event at a time", kind: sse, readers: manyReaders, burst: 1, window: 1},
 	{name: "one topic, 1,000 WebSockets, 64 events in flight", kind: webSocket, readers: 1000, burst: 32, window: 64},
-	{name: "10,000 topics with a WebSocket each", kind: webSocket, readers: manyReaders, own: true, burst: 100, window: 1000},
-	{name: "the same with ephemeral events", kind: webSocket, readers: manyReaders, own: true, unkept: true, burst: 100, window: 1000},
+	{name: "3,500 topics with a WebSocket each", kind: webSocket, readers: manyTopics, own: true, burst: 100, window: 1000},
+	{name: "the same with ephemeral events", kind: webSocket, readers: manyTopics, own: true, unkept: true, burst: 100, window: 1000},
 	steadyLoad,
 }
 
@@ -29,6 +32,10 @@ func BenchmarkDeliver(b *testing.B) {
 	cpu, latency := newTable("deliver", "µs of CPU per delivery"), newTable("deliver-latency", "ms from publish to delivery")
 	for round := range rounds(b) {
 		for _, l := range loads {
+			if l.own && l.rate == 0 {
+				l.measureInTurns(b, inTurn(round, servers), cpu)
+				continue
+			}
 			for _, s := range inTurn(round, servers) {
 				if !s.serves(l.kind) {
 					continue
@@ -80,6 +87,29 @@ func (l load) measure(b *testing.B, s *server) (float64, latencies) {
 	cpu, before := s.clock(b), c.got
 	l.run(c, span)
 	return microseconds(s.clock(b)-cpu, c.got-before), c.took
+}
+
+// measureInTurns adds the median of many short, alternating turns. With a topic per reader, the machine's changes of
+// speed between two long ones exceed the differences between servers.
+func (l load) measureInTurns(b *testing.B, servers []*server, cpu *table) {
+	b.Helper()
+	const turns = 11
+	crowds, costs := make([]*crowd, len(servers)), make([][]float64, len(servers))
+	for i, s := range servers {
+		crowds[i] = l.prepare(b, s)
+		defer crowds[i].leave()
+	}
+	syscall.Sync()
+	for range turns {
+		for i, s := range servers {
+			used, before := s.clock(b), crowds[i].got
+			l.run(crowds[i], warm)
+			costs[i] = append(costs[i], microseconds(s.clock(b)-used, crowds[i].got-before))
+		}
+	}
+	for i, s := range servers {
+		cpu.add(l.name, s.name, median(costs[i]))
+	}
 }
 
 // prepare connects the load's subscribers and warms the server up.

@@ -51,6 +51,6 @@
 //
 // # Webhooks and HTTP/2
 //
-// WebhookRate and WebhookIsolation send to hosts on loopback, which another process serves. HTTP2 compares SSE
-// with centrifuge's. PUSHD_PERCENT shrinks all three, and then the page is not written.
+// WebhookRate and WebhookIsolation send to hosts on loopback, which another process serves. HTTP2 compares WebSockets,
+// SSE and long polls over TLS with centrifuge's and Nchan's. PUSHD_PERCENT shrinks all three, and then the page is not written.
 package peers

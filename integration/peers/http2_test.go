@@ -3,58 +3,91 @@ package peers
 import (
 	"bufio"
 	"bytes"
-	"context"
-	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
-// BenchmarkHTTP2 measures SSE as browsers use it over TLS: a connection with one HTTP/2 stream for each subscriber.
+// browserPaths are the ways in which clients receive events over TLS. Browsers use all but the second.
+var browserPaths = []browserPath{
+	{"WebSocket", webSocket, false},
+	{"SSE over HTTP/1.1", sse, false},
+	{"SSE over HTTP/2", sse, true},
+	{"long poll over HTTP/2", longPoll, true},
+}
+
+type browserPath struct {
+	name  string
+	kind  kind
+	http2 bool
+}
+
+// BenchmarkHTTP2 measures the paths of browsers: TLS, and a connection for each subscriber. All crowds stay connected and
+// take short turns, so that a change of the machine's speed affects each alike.
 func BenchmarkHTTP2(b *testing.B) {
+	const turnsPerRound, eventsPerTurn = 5, 3
 	divide(b)
-	costs, peers := newTable("sse-multiplexed", "SSE over HTTP/2"), peersOverTLS(b, http2Variable+"=1")
-	for round := range rounds(b) {
-		for _, p := range inTurn(round, peers) {
-			measureHTTP2(b, p, costs)
+	nginx, module, err := findNchan()
+	must(b, err)
+	files := newCertificate(b)
+	peers := append(peersOverTLS(b, http2Variable+"=1"), nchanModule(nginx, module, &files))
+	costs := newTable("sse-multiplexed", "Over TLS")
+	var crowds []*browserCrowd
+	for _, path := range browserPaths {
+		for _, p := range peers {
+			if s := p.start(b); s.serves(path.kind) {
+				crowds = append(crowds, gatherBrowsers(b, s, path, costs))
+			} else {
+				s.end()
+			}
 		}
 	}
+	for range turnsPerRound * rounds(b) {
+		for _, c := range crowds {
+			used := c.server.clock(b)
+			for range eventsPerTurn {
+				c.deliver()
+			}
+			costs.add(c.path.name+": µs of CPU per delivery", c.server.name, microseconds(c.server.clock(b)-used, eventsPerTurn*c.size))
+		}
+	}
+	memoryRows := len(costs.loads) - len(browserPaths)
+	costs.loads = slices.Concat(costs.loads[memoryRows:], costs.loads[:memoryRows])
 	costs.write(b)
 }
 
-func measureHTTP2(b *testing.B, p peer, costs *table) {
+// gatherBrowsers connects a crowd to a new process, and records its memory.
+func gatherBrowsers(b *testing.B, s *server, path browserPath, costs *table) *browserCrowd {
 	b.Helper()
-	const before, events = 100, 10
-	n, s := scaled(b, 2000), p.start(b)
-	defer s.end()
-	ctx, cancel := context.WithTimeout(b.Context(), 2*time.Minute)
-	defer cancel()
-	streams := openHTTP2Streams(ctx, b, s, before)
-	live, memory := liveBytes(b, s), s.proportionalBytes(b)
-	streams = append(streams, openHTTP2Streams(ctx, b, s, n)...)
-	costs.add("KiB per connection, just after connecting", p.name, float64(s.proportionalBytes(b)-memory)/1024/float64(n))
-	costs.add("KiB of heap and stacks, without garbage", p.name, float64(liveBytes(b, s)-live)/1024/float64(n))
-
-	used := s.clock(b)
-	for number := range uint64(events) {
-		event := appendEvent(nil, 0, number+1)
-		publishBesideTLS(b, s, event)
-		for _, stream := range streams {
-			must(b, skipTo(stream, event[1:1+recordBytes]))
-		}
-	}
-	costs.add("µs of CPU per delivery", p.name, microseconds(s.clock(b)-used, events*len(streams)))
+	const before = 100
+	c, n := newBrowserCrowd(b, s, path), scaled(b, 1000)
+	c.gather(before)
+	c.deliver()
+	live, resident := liveBytes(b, s), s.proportionalBytes(b)
+	c.gather(n)
+	costs.add(path.name+": KiB just after connecting", s.name, float64(s.proportionalBytes(b)-resident)/1024/float64(n))
+	c.deliver()
+	costs.add(path.name+": KiB without garbage", s.name, float64(liveBytes(b, s)-live)/1024/float64(n))
+	return c
 }
 
-// liveBytes is what a Go server's heap and stacks occupy after a garbage collection.
+// liveBytes is what a Go server's objects and stacks occupy after a garbage collection. Nchan has no garbage.
 func liveBytes(b *testing.B, s *server) (sum int) {
 	b.Helper()
-	profile, _, err := get("https://"+s.addr+"/debug/pprof/heap?gc=1&debug=1", "text/plain")
-	must(b, err)
-	for _, label := range []string{"# HeapInuse = ", "# Stack = "} {
+	if s.name == nchanName {
+		return s.proportionalBytes(b)
+	}
+	var profile []byte
+	for range 2 { // pools outlast one collection
+		var err error
+		profile, _, err = get("https://"+s.addr+"/debug/pprof/heap?gc=1&debug=1", "text/plain")
+		must(b, err)
+	}
+	for _, label := range []string{"# HeapAlloc = ", "# Stack = "} {
 		_, rest, _ := strings.Cut(string(profile), label)
 		var n int
 		_, err := fmt.Sscan(rest, &n)
@@ -64,47 +97,24 @@ func liveBytes(b *testing.B, s *server) (sum int) {
 	return sum
 }
 
-// openHTTP2Streams subscribes to topic 0. The connections end with the server.
-func openHTTP2Streams(ctx context.Context, b *testing.B, s *server, n int) []*bufio.Scanner {
-	b.Helper()
-	url := "https://" + s.addr + strings.Fields(string(s.open(sse, 0, "")))[1]
-	streams := make([]*bufio.Scanner, n)
-	inParallel(b, n, 4, func(i int) error {
-		r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-		if err != nil {
-			return err
-		}
-		r.Header.Set("Accept", "text/event-stream")
-		r.Header.Set("Cookie", "session="+strings.Repeat("x", 1000)) // as much as a browser's headers and a token
-		resp, err := (&http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}).RoundTrip(r)
-		if err != nil {
-			return err
-		}
-		if resp.StatusCode != http.StatusOK || resp.ProtoMajor != 2 {
-			return fmt.Errorf("%s: got %s %s, want a stream over HTTP/2", s.name, resp.Proto, resp.Status)
-		}
-		streams[i] = bufio.NewScanner(resp.Body)
-		return skipTo(streams[i], []byte(s.welcome[sse]))
-	})
-	return streams
-}
-
-// skipTo reads through the next line that contains a text.
-func skipTo(lines *bufio.Scanner, text []byte) error {
-	for lines.Scan() {
-		if bytes.Contains(lines.Bytes(), text) {
-			return nil
-		}
+// requestOverTLS returns a server's request for topic 0.
+func requestOverTLS(s *server, k kind, after string) (*http.Request, error) {
+	r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(s.open(k, 0, after))))
+	if err == nil {
+		r.URL.Scheme, r.URL.Host, r.Host, r.RequestURI = "https", s.addr, s.addr, ""
 	}
-	return fmt.Errorf("the stream ended before %q: %v", text, lines.Err())
+	return r, err
 }
 
 // publishBesideTLS publishes to topic 0 of a server whose clients use TLS.
 func publishBesideTLS(b *testing.B, s *server, event []byte) {
 	b.Helper()
 	if s.serves(post) {
-		resp, err := httpClient.Post("https://"+s.addr+"/v1/topics/"+topicName(0)+"/events", "application/json", bytes.NewReader(event))
+		r, err := requestOverTLS(s, post, "")
 		must(b, err)
+		resp, err := httpClient.Post(r.URL.String(), "application/json", bytes.NewReader(event))
+		must(b, err)
+		_, _ = io.Copy(io.Discard, resp.Body) // so that the connection is used again
 		must(b, resp.Body.Close())
 		return
 	}

@@ -52,7 +52,7 @@ http {
   client_body_temp_path %[3]s; proxy_temp_path %[3]s; fastcgi_temp_path %[3]s; uwsgi_temp_path %[3]s; scgi_temp_path %[3]s;
   nchan_shared_memory_size 512M; nchan_message_buffer_length 2000; nchan_message_timeout 10m;
   server {
-    listen %[4]s backlog=%[5]d;
+    listen %[4]s backlog=%[5]d%[6]s;
     location = /pub { nchan_publisher; nchan_channel_id $arg_id; }
     location = /sub { nchan_subscriber; nchan_channel_id $arg_id; nchan_subscriber_first_message newest; }
     location = /status { nchan_stub_status; }
@@ -61,12 +61,18 @@ http {
 }
 `
 
-// nchanModule is one nginx with Nchan.
-func nchanModule(nginx, module string) peer {
-	return peer{name: "Nchan", start: func(b *testing.B) *server {
+const nchanName = "Nchan"
+
+// nchanModule is one nginx with Nchan. With a certificate, it serves TLS and HTTP/2.
+func nchanModule(nginx, module string, files *certificate) peer {
+	secure := ""
+	if files != nil {
+		secure = fmt.Sprintf(" ssl http2; ssl_protocols TLSv1.3; ssl_certificate %s; ssl_certificate_key %s", files.cert, files.key)
+	}
+	return peer{name: nchanName, start: func(b *testing.B) *server {
 		dir, addr := b.TempDir(), ports.TempAddr(b)
 		config := filepath.Join(dir, "nginx.conf")
-		text := fmt.Sprintf(nchanConfig, module, fileLimit(b)-100, dir, addr, backlog)
+		text := fmt.Sprintf(nchanConfig, module, fileLimit(b)-100, dir, addr, backlog, secure)
 		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 			b.Fatal(err)
 		}
@@ -79,7 +85,7 @@ func nchanModule(nginx, module string) peer {
 			return err
 		})
 		return &server{
-			process: p, name: "Nchan", addr: addr, kinds: []kind{sse, longPoll, shortPoll, post}, open: openNchan, place: placeOfNchan, where: whereNchan(addr),
+			process: p, name: nchanName, addr: addr, kinds: []kind{sse, longPoll, shortPoll, post}, open: openNchan, place: placeOfNchan, where: whereNchan(addr),
 			publish: publishing{addr: addr, refused: "HTTP/1.1 4", appendAll: appendPosts},
 		}
 	}}

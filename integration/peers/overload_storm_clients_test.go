@@ -8,15 +8,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
 	"golang.org/x/sys/unix"
 
 	"github.com/pushd/pushd/protocol/wire"
@@ -33,6 +37,7 @@ type stormPlan struct {
 	Secret  []byte
 	Cursor  string
 	Clients int
+	HTTP2   bool // SSE over HTTP/2 instead of WebSockets
 }
 
 type stormProgress struct{ Back, Failed int }
@@ -94,26 +99,69 @@ func (c *stormClient) run() {
 	conn := c.resume()
 	c.storm.back.Add(1)
 	_ = conn.SetDeadline(time.Time{})
+	defer c.storm.back.Add(-1)
+	if c.storm.HTTP2 {
+		_, _ = io.Copy(io.Discard, conn)
+		return
+	}
 	for frames, opcode := scanFrames(conn); frames.Scan(); {
 		if *opcode == opPing {
 			_, _ = conn.Write(appendFrame(nil, opPong, frames.Bytes()))
 		}
 	}
-	c.storm.back.Add(-1)
 }
 
 // resume retries until the client has its missed events.
 func (c *stormClient) resume() net.Conn {
+	config, subscribe := stormTLS("http/1.1"), c.subscribe
+	if c.storm.HTTP2 {
+		config, subscribe = stormTLS("h2"), c.subscribeOverHTTP2
+	}
 	for {
-		conn := tls.Client(c, cheapTLS)
-		if c.subscribe(conn) == nil {
+		conn := tls.Client(c, config)
+		if subscribe(conn) == nil {
 			return conn
 		}
 		c.backOff()
 	}
 }
 
+// cheapTLS is for clients whose handshakes are not measured.
 var cheapTLS = &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}}
+
+// stormTLS offers the key exchanges of Chromium.
+func stormTLS(protocol string) *tls.Config {
+	return &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519MLKEM768, tls.X25519}, NextProtos: []string{protocol}}
+}
+
+// subscribeOverHTTP2 opens an SSE stream.
+func (c *stormClient) subscribeOverHTTP2(conn net.Conn) error {
+	var block bytes.Buffer
+	encoder, path := hpack.NewEncoder(&block), "/v1/events?topic="+userTopics(c.id)[0]+"&after="+c.storm.Cursor
+	for field := range slices.Chunk([]string{
+		":method", "GET", ":scheme", "https", ":authority", "localhost", ":path", path, "accept", "text/event-stream", "authorization", "Bearer " + c.token,
+	}, 2) {
+		_ = encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]})
+	}
+	request := bytes.NewBufferString(http2.ClientPreface)
+	framer := http2.NewFramer(request, conn)
+	_ = framer.WriteSettings()
+	_ = framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: block.Bytes(), EndStream: true, EndHeaders: true})
+	if _, err := request.WriteTo(conn); err != nil {
+		return err
+	}
+	_ = conn.SetDeadline(time.Now().Add(attemptTimeout))
+	for got := 0; got < stormMissed; {
+		f, err := framer.ReadFrame()
+		if err != nil || f.Header().StreamID == 1 && f.Header().Flags.Has(http2.FlagDataEndStream) {
+			return errors.Join(errDisconnected, err)
+		}
+		if data, ok := f.(*http2.DataFrame); ok {
+			got += bytes.Count(data.Data(), padding)
+		}
+	}
+	return nil
+}
 
 func (c *stormClient) subscribe(conn net.Conn) error {
 	in := bufio.NewReaderSize(conn, 256)

@@ -23,15 +23,16 @@ const (
 )
 
 var (
-	_ = addOverload(overload{name: "storm-rsa", title: "15,000 TLS clients reconnect, RSA 2048", run: func(t *trial) { runStorm(t, newRSACertificate(t.B)) }})
-	_ = addOverload(overload{name: "storm-ecdsa", title: "15,000 TLS clients reconnect, ECDSA P-256", run: func(t *trial) { runStorm(t, newCertificate(t.B)) }})
+	_ = addOverload(overload{name: "storm-rsa", title: "15,000 TLS clients reconnect, RSA 2048", run: func(t *trial) { runStorm(t, newRSACertificate(t.B), false) }})
+	_ = addOverload(overload{name: "storm-ecdsa", title: "15,000 TLS clients reconnect, ECDSA P-256", run: func(t *trial) { runStorm(t, newCertificate(t.B), false) }})
+	_ = addOverload(overload{name: "storm-http2", title: "15,000 SSE clients reconnect over HTTP/2, ECDSA P-256", run: func(t *trial) { runStorm(t, newCertificate(t.B), true) }})
 )
 
 // runStorm has clients with TLS and tokens reach one of three nodes within a second, and resume.
-func runStorm(t *trial, c certificate) {
+func runStorm(t *trial, c certificate, http2 bool) {
 	t.secure = newSecurity(t.B, c)
 	node := t.startThree(agentOptions{})[0]
-	plan := stormPlan{Addr: netip.MustParseAddrPort(node.addr), Secret: t.secure.secret, Clients: t.scaled(stormClients)}
+	plan := stormPlan{Addr: netip.MustParseAddrPort(node.addr), Secret: t.secure.secret, Clients: t.scaled(stormClients), HTTP2: http2}
 	plan.Cursor = publishMissed(t, node.client(t.B), stormCalm+plan.Clients)
 	config, err := json.Marshal(plan)
 	must(t.B, err)

@@ -31,7 +31,7 @@ func allPeers(b *testing.B) []peer {
 	if err != nil {
 		b.Fatal(err)
 	}
-	return append(perBuild(func(v build) peer { return v.node() }), centrifugeLibrary(), natsCore(), nchanModule(nginx, module))
+	return append(perBuild(func(v build) peer { return v.node() }), centrifugeLibrary(), natsCore(), nchanModule(nginx, module, nil))
 }
 
 // startPeers starts a process of each peer, on the servers' CPU. Those that are

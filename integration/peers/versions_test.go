@@ -13,7 +13,7 @@ func BenchmarkVersions(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	status, head, err := get("http://"+nchanModule(nginx, module).start(b).addr+"/status", "text/plain")
+	status, head, err := get("http://"+nchanModule(nginx, module, nil).start(b).addr+"/status", "text/plain")
 	_, nchan, found := strings.Cut(string(status), "nchan version: ")
 	if !found {
 		b.Fatalf("Nchan's status has no version: %q, %v", status, err)
