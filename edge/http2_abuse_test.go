@@ -228,6 +228,9 @@ var hoards = map[string]func(*edgetest.Frames){
 }
 
 func TestAbuseOfHTTP2LeavesTheBudgetAndOtherClientsIntact(t *testing.T) {
+	if raceDetector && testing.Short() {
+		t.Skip("takes a minute under the race detector; TestSoak has HTTP/2 clients, too")
+	}
 	s := newAbuseSite(t)
 	for name, step := range floods {
 		t.Run(name, func(t *testing.T) {
