@@ -82,18 +82,19 @@ func parseTarget(fields []hpack.HeaderField) (t target, rest []hpack.HeaderField
 	return t, fields, httpguts.ValidHeaderFieldName(t.method)
 }
 
-// url parses the target. Browsers and proxies pass a bad escape on, so that gets a response.
+// url parses the target. Browsers and proxies pass a bad escape on, so that gets a response. An absolute URL is
+// accepted as the path, as net/http does.
 func (t target) url() (*url.URL, error) {
 	switch {
 	case t.method == http.MethodConnect && t.scheme == "" && t.path == "" && t.authority != "": // RFC 9113 §8.5
 		return &url.URL{Host: t.authority}, nil
-	case t.method == http.MethodConnect, t.scheme != "http" && t.scheme != "https", t.path != "*" && !strings.HasPrefix(t.path, "/"):
+	case t.method == http.MethodConnect, t.scheme != "http" && t.scheme != "https":
 		return nil, errMalformed
 	}
 	u, err := url.ParseRequestURI(t.path)
 	if escape, ok := errors.AsType[url.EscapeError](err); ok {
 		return nil, protocol.BadRequest.Errorf("%v; write a literal %% in a URL as %%25", escape)
-	} else if err != nil {
+	} else if err != nil || u.Opaque != "" {
 		return nil, errMalformed
 	}
 	return u, nil

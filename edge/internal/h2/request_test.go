@@ -28,6 +28,15 @@ func TestARequestIsPassedParsed(t *testing.T) {
 	}
 }
 
+func TestAnAbsoluteURLIsAcceptedAsThePath(t *testing.T) {
+	s := newSite(t)
+	c := s.dial()
+	c.Post(1, "https://localhost/a?b=c").Data(1, true, "body")
+	if c.want(); len(s.calls) != 1 || s.calls[0].URL.Path != "/a" {
+		t.Errorf("got %+v, want one request for /a", s.calls)
+	}
+}
+
 func TestAMalformedRequestIsResetAndNotServed(t *testing.T) {
 	get := func(more ...string) []string { return edgetest.Head("GET", "/", more...) }
 	for name, fields := range map[string][]string{
