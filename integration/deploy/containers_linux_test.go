@@ -137,6 +137,8 @@ type (
 		}
 	}
 	podSpec struct {
+		Spread   []spreadRule `yaml:"topologySpreadConstraints"`
+		Affinity affinity
 		Grace    int `yaml:"terminationGracePeriodSeconds"`
 		Security struct {
 			NonRoot bool                  `yaml:"runAsNonRoot"`

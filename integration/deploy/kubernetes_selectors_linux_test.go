@@ -35,27 +35,21 @@ type spreadRule struct {
 	Key           string        `yaml:"topologyKey"`
 	Selector      labelSelector `yaml:"labelSelector"`
 	Unsatisfiable string        `yaml:"whenUnsatisfiable"`
+	MaxSkew       int           `yaml:"maxSkew"`
+}
+
+type affinity struct {
+	Anti struct {
+		Preferred []struct {
+			Weight int
+			Term   spreadRule `yaml:"podAffinityTerm"`
+		} `yaml:"preferredDuringSchedulingIgnoredDuringExecution"`
+	} `yaml:"podAntiAffinity"`
 }
 
 // spreadRules returns the preferences that storage pods state, since an autoscaler knows no others.
 func spreadRules(t *testing.T) (zones, hosts spreadRule) {
-	var set struct {
-		Spec struct {
-			Template struct {
-				Spec struct {
-					Spread   []spreadRule `yaml:"topologySpreadConstraints"`
-					Affinity struct {
-						Anti struct {
-							Preferred []struct {
-								Term spreadRule `yaml:"podAffinityTerm"`
-							} `yaml:"preferredDuringSchedulingIgnoredDuringExecution"`
-						} `yaml:"podAntiAffinity"`
-					}
-				}
-			}
-		}
-	}
-	decodePrinted(t, "StatefulSet", "pushd", &set)
+	set := printedStatefulSet(t)
 	pod := set.Spec.Template.Spec
 	if len(pod.Spread) != 1 || len(pod.Affinity.Anti.Preferred) != 1 {
 		t.Fatalf("got %+v, want one spread constraint and one preferred anti-affinity", pod)
