@@ -1,6 +1,7 @@
 import { onAbort, sleep } from "./wire.js";
 
 /** @import { Client } from "./pushd.js" */
+/** @import { Tokens } from "./tokens.js" */
 
 const TOKEN_ROUNDS = 2; // the first token may turn out to have expired
 
@@ -8,6 +9,8 @@ const TOKEN_ROUNDS = 2; // the first token may turn out to have expired
 export class Barrier {
   /** @type {Set<AbortSignal>} of the starting subscriptions that no publish waits for yet */
   starting = new Set();
+  /** @type {Set<AbortSignal>} of those that a publish could not wait for, because getToken failed */
+  tokenless = new Set();
   /** @type {Promise<void> | undefined} what the last publish waits for */
   waiting;
 
@@ -18,7 +21,7 @@ export class Barrier {
   add(started) {
     if (started.aborted) return;
     this.starting.add(started);
-    onAbort(started, () => this.starting.delete(started));
+    onAbort(started, () => [this.starting, this.tokenless].forEach((set) => set.delete(started)));
   }
 
   /**
@@ -40,9 +43,26 @@ export class Barrier {
   async awaitAll(signals) {
     const { tokens, options } = this.client;
     for (let round = 0, token; round < TOKEN_ROUNDS && token !== tokens.token && signals.some((signal) => !signal.aborted); round++) {
-      token = await tokens.current().catch(() => "");
+      try {
+        token = await tokens.current();
+      } catch {
+        for (const signal of signals) if (!signal.aborted) this.tokenless.add(signal);
+        return; // so that the publish fails and retries as it does without subscriptions
+      }
       await Promise.all(signals.map((signal) => sleep(options.timeoutMs, signal)));
     }
+  }
+
+  /**
+   * Precedes each attempt of a publish. If it gets a token at last, the subscriptions that lacked one go first.
+   * @param {Tokens} tokens of the publish
+   */
+  async beforeAttempt(tokens) {
+    if (!this.tokenless.size || tokens !== this.client.tokens) return;
+    await tokens.current();
+    const signals = [...this.tokenless];
+    await Promise.all(signals.map((signal) => sleep(this.client.options.timeoutMs, signal)));
+    for (const signal of signals) this.tokenless.delete(signal);
   }
 
   /** Detaches later publishes from the subscriptions of a closed client, whose token may never arrive. */

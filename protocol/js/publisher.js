@@ -76,7 +76,11 @@ export class Publisher {
     const { client } = this, { tokens } = client;
     return this.inTurn(events.map((event) => String(event.topic)), async () => {
       const items = await encoded, { token } = tokens;
-      const send = async (/** @type {string[]} */ list) => (await client.call(...batchRequest(list), tries, tokens)).results;
+      const send = async (/** @type {string[]} */ list) => {
+        const [path, init] = batchRequest(list);
+        const attempt = (/** @type {number} */ number) => this.barrier.beforeAttempt(tokens).then(() => client.attempt(path, init, number, tokens));
+        return (await client.retry(attempt, init, tries, tokens)).results;
+      };
       const results = await send(items), denied = [...items.keys()].filter((i) => results[i]?.error?.code === "forbidden");
       if (await tokens.renew(token, results[denied[0]]?.error)) {
         const retried = await send(denied.map((i) => items[i])).catch(({ code, message }) => denied.map(() => ({ error: { code, message } })));
@@ -246,7 +250,9 @@ export class TopicQueue {
   /** Makes one attempt, and throws its first failure. @param {Pending[]} calls @param {string[]} items */
   async send(calls, items) {
     const [{ event, failures }] = calls, single = calls.length === 1;
-    const { client } = this, socket = single && this.socketFor(calls[0]);
+    const { client } = this, { barrier } = client.publisher;
+    if (barrier.tokenless.size) await barrier.beforeAttempt(this.tokens);
+    const socket = single && this.socketFor(calls[0]);
     const response = await (socket ? socket.publish(event) :
       client.attempt(...single ? await event.request(client) : batchRequest(items, event.ack), failures + 1, this.tokens));
     const results = single ? [response] : response?.results;

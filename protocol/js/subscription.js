@@ -293,7 +293,8 @@ export class Subscription {
       return this.close();
     }
     this.interrupted(err); // it may have turned out to be temporary
-    if (this.failures >= client.nodes.length || DENIALS.includes(err?.code)) this.started();
+    // Publishes need a token too, so they go on waiting for a subscription that lacks only that.
+    if (err?.code !== "no_token" && (this.failures >= client.nodes.length || DENIALS.includes(err?.code))) this.started();
     if (blocked && !this.options.via && client.descend(this.via)) this.pauseMs = 1;
     else this.pauseMs = Math.max(this.pauseMs, client.askedMs(this.failures, err) + reconnectPause(Date.now() - this.lostAt));
   }

@@ -260,3 +260,17 @@ test("a denied request fails at once and permanently when getToken fails too", a
   await pass(100);
   assert.deepEqual([denied.error?.code, denied.error?.temporary], ["forbidden", false]);
 });
+
+for (const via of TRANSPORTS) {
+  for (const [name, first] of [["hangs", never], ["is late", () => delay(40000).then(() => newToken())], ["throws", () => Promise.reject(new Error("down"))]]) {
+    test(`${via}: a publish stays behind a subscription if the first getToken ${name}`, async (t) => {
+      let calls = 0;
+      const { client, pass, watch } = start(t, { getToken: () => (calls++ ? (name === "is late" ? never() : newToken()) : first()) });
+      const [a, b] = [watch("a", { via }), watch("b", { via })];
+      client.publish("a", 1);
+      client.publishBatch([{ topic: "b", data: 2 }]);
+      await pass(60000);
+      assert.deepEqual([a.log.at(-1), b.log.at(-1)], [1, 2]);
+    });
+  }
+}
