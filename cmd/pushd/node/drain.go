@@ -51,8 +51,12 @@ func (n *Node) Stop(ctx context.Context) {
 // giveNotice keeps serving until load balancers have noticed that the node is
 // no longer ready. That leaves time for the rest of the drain.
 func (n *Node) giveNotice(ctx context.Context) {
-	limit, cancel := context.WithTimeout(ctx, max(noticeLimit, n.reloadable().DrainTimeout-afterNotice))
+	notice := max(noticeLimit, n.reloadable().DrainTimeout-afterNotice)
+	limit, cancel := context.WithTimeout(ctx, notice)
 	defer cancel()
+	if n.probes.waiting(time.Now()) {
+		n.log.Info("the node keeps serving until its health checkers have noticed the stop", "limit", notice.String())
+	}
 	tick := time.NewTicker(noticeLook)
 	defer tick.Stop()
 	for n.probes.waiting(time.Now()) {
