@@ -94,6 +94,7 @@ type Webhook struct {
 	Lag         WebhookLag        `json:"lag"`
 	LastError   string            `json:"last_error"`
 	Stats       WebhookStats      `json:"stats"`
+	Incomplete  bool              `json:"incomplete,omitempty"` // a node did not respond, so Stats and LastError lack its part
 	PublicKey   string            `json:"public_key,omitempty"` // verifies signatures, if the secret is an Ed25519 key
 	Secret      string            `json:"secret,omitempty"`     // only when it was created or rotated
 }

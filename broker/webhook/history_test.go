@@ -76,6 +76,19 @@ func TestAttemptsAndTotalsSurviveARestart(t *testing.T) {
 	})
 }
 
+func TestAttemptsAndTotalsSayThatANodeDoesNotRespond(t *testing.T) {
+	withHistory(t, func(t *testing.T, c *cluster, _ Options) {
+		w := c.create(protocol.WebhookSpec{Topics: []string{"a"}})
+		c.publishSlowly("a", 1)
+		for _, silent := range []bool{true, false} {
+			c.nodes[0].missesOne.Store(silent)
+			if c.wantHistory(w.ID, 9, silent, 1); c.get(w.ID).Incomplete != silent {
+				t.Errorf("got %+v, want incomplete=%t", c.get(w.ID), silent)
+			}
+		}
+	})
+}
+
 func TestOnlyAPageThatReachesBackToACrashIsIncomplete(t *testing.T) {
 	withHistory(t, func(t *testing.T, c *cluster, o Options) {
 		w := c.create(protocol.WebhookSpec{Topics: []string{"a"}})

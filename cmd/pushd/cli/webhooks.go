@@ -202,6 +202,10 @@ func printWebhook(p *printer, w protocol.Webhook, err error) error {
 	if w.Format == "pusher" {
 		w.Secret, secret = "", "none: requests are signed with the Pusher app's secret"
 	}
+	totals := fmt.Sprintf("%d delivered, %s, %d dead-lettered", w.Stats.Delivered, counted(w.Stats.Failed, "failed attempt"), w.Stats.Dead)
+	if w.Incomplete {
+		totals += ", without a node that does not respond"
+	}
 	rows := [][2]string{
 		{"id", w.ID},
 		{"url", w.URL},
@@ -211,7 +215,7 @@ func printWebhook(p *printer, w protocol.Webhook, err error) error {
 		{"reason", w.StateReason},
 		{"lag", describeLag(w.Lag)},
 		{"last error", w.LastError},
-		{"totals", fmt.Sprintf("%d delivered, %s, %d dead-lettered", w.Stats.Delivered, counted(w.Stats.Failed, "failed attempt"), w.Stats.Dead)},
+		{"totals", totals},
 		{"verify", fmt.Sprint(w.Verify == nil || *w.Verify)},
 		{"ordering", w.Ordering},
 		{"format", w.Format},
