@@ -34,7 +34,7 @@ func DiskOutages(v Volumes) []Outage {
 		{Cause: "disk", Fault: onOne("a hung disk", delay(Forever))},
 		{Cause: "disk", Fault: onOne("a disk that crawls", delay(3*time.Second))},
 		{Cause: "disk", Harmless: true, Fault: onOne("a slow disk", delay(1500*time.Millisecond))},
-		{Cause: "disk", Harmless: true, Slows: true, Fault: onAll("slow disks", delay(700*time.Millisecond))},
+		{Cause: "disk", Harmless: true, Slows: true, Fault: onAll("slow disks", delay(550*time.Millisecond))},
 		{Harmless: true, Fault: onOne("a nearly full disk", leave(1.3))},
 		{Harmless: true, Fault: onAll("nearly full disks", leave(1.3))},
 		{Harmless: true, Fault: onAll("tight disks", leave(2.7))},

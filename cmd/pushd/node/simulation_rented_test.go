@@ -76,8 +76,15 @@ func TestServiceSurvivesFaultyDisks(t *testing.T) {
 			t.Parallel()
 			onRentedDisks(t, number("PUSHD_SEED", 0), func(s rentedSite) {
 				outage, struck := nemesis.DiskOutages(s)[i], s.chance.IntN(s.storage)
-				spared := outage.Spared(s, struck)
-				defer s.startBacklogs(spared, outage)()
+				stop, strike := s.startBacklogs(outage.Spared(s, struck), outage), outage.Strike
+				defer stop()
+				outage.Strike = func(c nemesis.Cluster, node, other int) func() {
+					mend := strike(c, node, other)
+					return func() {
+						mend()
+						stop() // the status warns for an hour of what a short disk has cut
+					}
+				}
 				if outage.Slows { // an election then outlasts some deadlines: see TestSlowDisksReplaceALostLeader
 					s.serveThrough(outage, struck, truthWithin)
 				} else {
@@ -89,7 +96,7 @@ func TestServiceSurvivesFaultyDisks(t *testing.T) {
 }
 
 // startBacklogs adds a webhook that is always a moment behind a topic at its limit, and a consumer that has not finished
-// its job of yesterday. It publishes to their topics until stop is called.
+// its job of yesterday. It publishes to their topics until stop is called, which deletes the webhook.
 func (s rentedSite) startBacklogs(nodes []int, outage nemesis.Outage) (stop func()) {
 	const endpoint = witnessHost + ":81"
 	listener, err := s.net.Listen(endpoint)
@@ -98,10 +105,9 @@ func (s rentedSite) startBacklogs(nodes []int, outage nemesis.Outage) (stop func
 	}
 	server := http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(300 * time.Millisecond) })}
 	go func() { _ = server.Serve(listener) }() // until Close
-	admin := s.adminAt(0)
-	defer admin.Close()
+	admin := s.adminAt(nodes[0])
 	s.putPolicy(protocol.Policy{Pattern: "orders", MaxEvents: 1, WhenFull: protocol.WhenFullReject})
-	_, err = admin.Admin().AddWebhook(s.Context(), protocol.WebhookSpec{URL: "http://" + endpoint, Topics: []string{"orders"}, Ordering: "parallel"})
+	hook, err := admin.Admin().AddWebhook(s.Context(), protocol.WebhookSpec{URL: "http://" + endpoint, Topics: []string{"orders"}, Ordering: "parallel"})
 	s.wrong(err)
 	_, err = admin.Admin().PutConsumer(s.Context(), "mailer", protocol.ConsumerSpec{Topics: []string{"mail.*"}})
 	s.wrong(err)
@@ -123,11 +129,13 @@ func (s rentedSite) startBacklogs(nodes []int, outage nemesis.Outage) (stop func
 			}
 		})
 	}
-	return func() {
+	return sync.OnceFunc(func() {
 		cancel()
 		publishers.Wait()
+		s.wrong(admin.Admin().DeleteWebhook(s.Context(), hook.ID))
+		admin.Close()
 		_ = server.Close()
-	}
+	})
 }
 
 func (s rentedSite) adminAt(i int) *client.Client {
