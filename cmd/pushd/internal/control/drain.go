@@ -12,7 +12,6 @@ import (
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/raftstore"
-	"github.com/pushd/pushd/raftstore/wal"
 )
 
 // pacer allows something once in transferPeriod.
@@ -78,11 +77,15 @@ func (n *Controller) Draining(peer cluster.Node) bool {
 // HandAllOver hands over all partitions that this node leads, so that
 // publishing continues without an election. The voter with the most entries takes over, unless some voter's disk is stalled.
 func (n *Controller) HandAllOver(ctx context.Context) {
-	stalls := sync.OnceValue(func() map[string]wal.Stall { return n.stalls.askPeers(ctx) })
+	led := n.led()
+	if len(led) == 0 {
+		return
+	}
+	stalls := n.stalls.askPeers(ctx)
 	var wg sync.WaitGroup
-	for _, g := range n.led() {
+	for _, g := range led {
 		wg.Go(func() {
-			if slices.ContainsFunc(votersOf(g), func(id string) bool { return stalls()[id].For > 0 }) {
+			if slices.ContainsFunc(votersOf(g), func(id string) bool { return stalls[id].For > 0 }) {
 				n.resign(ctx, wantedReplicas{group: g, fit: n.fitToLead(ctx, g), transfer: n.transfer(g)}, votersOf(g))
 			} else {
 				n.change(ctx, g, "hand over", "", n.transfer(g))
