@@ -15,7 +15,7 @@ type contents struct {
 	lost    int64 // the loss that an earlier start recorded
 	whole   bool  // nothing is missing since then
 	damaged bool  // some bytes were unreadable
-	file    *file // open for appending; nil: it has to be written anew
+	file    *file // open for appending; nil: it has to be rewritten
 }
 
 // load reads the file. After an error, which may be temporary, no attempt has left the file. With
