@@ -3,7 +3,6 @@ package releases
 import (
 	"flag"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -28,6 +27,7 @@ func TestTheDataOfEveryReleaseOpensWhole(t *testing.T) {
 			nodes := harness.NewNodes(t, 3, flags...)
 			history := aged.UnpackRelease(t, release, nodes)
 			harness.ServeAll(nodes)
+			history.WantAttempts(nodes...)
 			history.WantWhole(nodes, harness.NewReceiver(t, nil))
 			history.WantDevices(nodes...)
 
@@ -40,9 +40,8 @@ func TestTheDataOfEveryReleaseOpensWhole(t *testing.T) {
 			nodes[2].WaitWhole(3)
 			history.WantKept(nodes[2])
 
-			fresh, dir := harness.StartNode(t, "fresh", flags...), t.TempDir()
-			aged.UnpackNodes(t, aged.ReleaseFile(release, "backup.tar.gz"), dir)
-			harness.MustRun(t, "snapshot", "restore", filepath.Join(dir, "backup"), "--server", fresh.URL(""))
+			fresh := harness.StartNode(t, "fresh", flags...)
+			harness.MustRun(t, "snapshot", "restore", aged.UnpackBackup(t, release), "--server", fresh.URL(""))
 			history.WantKept(fresh)
 			history.WantApplications(fresh, "epoch") // a restore starts new epochs
 			history.WantRestoredJobs(fresh)

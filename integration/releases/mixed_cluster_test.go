@@ -38,6 +38,7 @@ func TestAnAgedClusterIsUpgradedAndRestarted(t *testing.T) {
 			}
 			aged.Restart(nodes, history, traffic, 50)
 			traffic.WantDelivered()
+			history.WantAttempts(nodes...)
 			history.WantWhole(nodes, harness.NewReceiver(t, nil))
 			if aged.HasConsumers(release) {
 				history.WantBacklogFinished(nodes, nodes, "aged.jobs")

@@ -20,8 +20,8 @@ import (
 // snapshot, partition snapshots, an expired and a compacted segment, policies above and below the defaults, a deleted
 // policy, a deleted topic, and webhooks with a backlog and pending retries. It is built through the HTTP API with
 // default settings, so the program of any release can be aged. Releases that have them add senders, topic ends,
-// revocations, webhook owners, a split, consumers with jobs in every state, held backlogs, devices, pending events and
-// publishes without ids.
+// revocations, webhook owners, a split, consumers with jobs in every state, held backlogs, devices, pending events,
+// publishes without ids and an attempt log.
 
 // aged records what an aged cluster must still hold.
 type History struct {
@@ -42,6 +42,8 @@ type History struct {
 	Pending       []string  `json:"pending,omitempty"`         // ids of scheduled events
 	Due           time.Time `json:"due,omitzero"`              // of all of them
 	HeldByWebhook uint64    `json:"held_by_webhook,omitempty"` // events
+
+	Attempts map[string][]any `json:"attempts,omitempty"` // of the paused webhooks, by id
 
 	senderToken string // has a sub; for nodes with authentication
 }
@@ -118,6 +120,9 @@ func (a *History) Age(t *testing.T, release string, nodes []*harness.Process) {
 	}
 	for request := range a.Restored {
 		a.Restored[request] = p.Answer(request)
+	}
+	if isLater(release, lastWithoutAttemptLog) {
+		a.noteAttempts(p)
 	}
 }
 

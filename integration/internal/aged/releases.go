@@ -28,7 +28,10 @@ func BuildCommit(t *testing.T, commit string) string {
 }
 
 // Releases are the released commits, oldest first. Each has a directory in integration/testdata/releases.
-var Releases = []string{"b280477", "8493560", "4e345d1", "94d3906", "6d734e00", "55aca037", "2086b73d", "1a932ce2"}
+var Releases = []string{"b280477", "8493560", "4e345d1", "94d3906", "6d734e00", "55aca037", "2086b73d", "1a932ce2", "00f0377c"}
+
+// lastWithGzip is the last release that has a gzip archive for each directory.
+const lastWithGzip = "1a932ce2"
 
 func ReleaseFile(release, name string) string {
 	return filepath.Join("..", "testdata", "releases", release, name)
@@ -37,13 +40,39 @@ func ReleaseFile(release, name string) string {
 // UnpackRelease gives three nodes that are not running the data of a release's aged cluster.
 func UnpackRelease(t *testing.T, release string, nodes []*harness.Process) (history *History) {
 	t.Helper()
-	for _, p := range nodes {
-		UnpackNodes(t, ReleaseFile(release, p.Name+".tar.gz"), p.Dir)
-	}
+	unpackRecorded(t, release, "nodes.tar.zst", dataDirs(nodes))
 	if err := json.Unmarshal([]byte(harness.FileText(t, ReleaseFile(release, "aged.json"))), &history); err != nil {
 		t.Fatal(err)
 	}
 	return history
+}
+
+// UnpackBackup returns the path of the backup of a release's aged cluster.
+func UnpackBackup(t *testing.T, release string) string {
+	t.Helper()
+	dir := t.TempDir()
+	unpackRecorded(t, release, "backup.tar.zst", map[string]string{"backup": dir})
+	return filepath.Join(dir, "backup")
+}
+
+// unpackRecorded fills directories from an archive of a release, or from the gzip archives that have their names.
+func unpackRecorded(t *testing.T, release, archive string, dirs map[string]string) {
+	t.Helper()
+	if isLater(release, lastWithGzip) {
+		unpack(t, ReleaseFile(release, archive), dirs)
+		return
+	}
+	for name, dir := range dirs {
+		UnpackNodes(t, ReleaseFile(release, name+".tar.gz"), dir)
+	}
+}
+
+func dataDirs(nodes []*harness.Process) map[string]string {
+	dirs := map[string]string{}
+	for _, p := range nodes {
+		dirs[p.Name] = p.Dir
+	}
+	return dirs
 }
 
 // StartRelease runs a new three-node cluster of a release, or of "current". token is for the tests' requests.
@@ -90,11 +119,9 @@ func RecordRelease(t *testing.T, release string) {
 	if out, err := save.CombinedOutput(); err != nil {
 		t.Fatalf("save a backup: %v\n%s", err, out)
 	}
-	packNodes(t, dir, ReleaseFile(release, "backup.tar.gz"))
+	pack(t, map[string]string{"backup": dir}, ReleaseFile(release, "backup.tar.zst"))
 	nodes[0].Stop()
 	nodes[1].Kill()
 	nodes[2].Kill()
-	for _, p := range nodes {
-		packNodes(t, p.Dir, ReleaseFile(release, p.Name+".tar.gz"))
-	}
+	pack(t, dataDirs(nodes), ReleaseFile(release, "nodes.tar.zst"))
 }
