@@ -9,13 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/internal/disks"
 	"github.com/pushd/pushd/integration/internal/harness"
 )
 
 // The entry that frees the space follows events for which the follower has no room.
 func TestAFullFollowerThatLagsFreesItsDiskAndCatchesUp(t *testing.T) {
 	t.Parallel()
-	dir, nodes := smallDisk(t, 200), harness.NewNodes(t, 3, "--partitions", "1")
+	dir, nodes := disks.Small(t, 200), harness.NewNodes(t, 3, "--partitions", "1")
 	first, full := nodes[0], nodes[2]
 	full.Dir = dir
 	for _, p := range nodes {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/internal/disks"
 	"github.com/pushd/pushd/integration/internal/harness"
 	"github.com/pushd/pushd/integration/oracle"
 	"github.com/pushd/pushd/protocol"
@@ -35,9 +36,9 @@ type heldDisk struct {
 
 // newHeldDisk starts one node, or three in a long run.
 func newHeldDisk(t *testing.T) *heldDisk {
-	dirs := []string{smallDisk(t, heldDiskMiB)}
+	dirs := []string{disks.Small(t, heldDiskMiB)}
 	if harness.LongChaos() {
-		dirs = append(dirs, smallDisk(t, heldDiskMiB), smallDisk(t, heldDiskMiB))
+		dirs = append(dirs, disks.Small(t, heldDiskMiB), disks.Small(t, heldDiskMiB))
 	}
 	nodes := harness.NewNodes(t, len(dirs), harness.OpenFlags...)
 	for i, p := range nodes {

@@ -13,47 +13,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/internal/disks"
 	"github.com/pushd/pushd/integration/internal/harness"
 	"github.com/pushd/pushd/integration/tool"
 	"github.com/pushd/pushd/protocol"
 )
 
-// smallDisk mounts a file system of its own for a node, or skips the test.
-func smallDisk(t *testing.T, mib int) string {
-	t.Helper()
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", mib)); err != nil {
-		tool.Missing(t, fmt.Sprintf("mounting a small file system is not allowed here: %v", err))
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, 0); err != nil {
-			t.Errorf("unmount %s: %v", dir, err)
-		}
-	})
-	return filepath.Join(dir, "data")
-}
-
 // fill leaves so many MiB free on the node's disk, as somebody else's file.
 func fill(p *harness.Process, leaveMiB int64) {
 	p.T.Helper()
-	path := filepath.Join(filepath.Dir(p.Dir), "filler")
-	for {
-		_ = os.Remove(path)
-		var s syscall.Statfs_t
-		if err := syscall.Statfs(filepath.Dir(p.Dir), &s); err != nil {
-			p.T.Fatal(err)
-		}
-		n := int64(s.Bavail)*s.Bsize - leaveMiB<<20
-		if n <= 0 {
-			p.T.Fatalf("only %d MiB are free", int64(s.Bavail)*s.Bsize>>20)
-		}
-		err := allocate(path, n)
-		if err == nil {
-			return
-		}
-		if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EINTR) { // ENOSPC: the node took some of the room meanwhile
-			p.T.Fatal(err)
-		}
+	err := disks.LeaveFree(p.Dir, leaveMiB)
+	if err != nil {
+		p.T.Fatal(err)
 	}
 }
 
@@ -72,7 +43,7 @@ func TestAFullDiskRefusesEventsServesReadersAndRecovers(t *testing.T) {
 	t.Parallel()
 	var dirs []string
 	for range 3 {
-		dirs = append(dirs, smallDisk(t, 200)) // a tenth, 20 MiB, is the least; a quarter of that for anything
+		dirs = append(dirs, disks.Small(t, 200)) // a tenth, 20 MiB, is the least; a quarter of that for anything
 	}
 	nodes := harness.NewNodes(t, 3)
 	for i, p := range nodes {

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/pushd/pushd/integration/internal/disks"
 	"github.com/pushd/pushd/integration/internal/harness"
 	"github.com/pushd/pushd/protocol"
 )
@@ -26,7 +27,7 @@ func TestAFullDiskFreesItselfWithoutAPublish(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var dirs []string
 			for range c.nodes {
-				dirs = append(dirs, smallDisk(t, 200))
+				dirs = append(dirs, disks.Small(t, 200))
 			}
 			nodes := harness.NewNodes(t, c.nodes, "--partitions", "1")
 			for i, p := range nodes {

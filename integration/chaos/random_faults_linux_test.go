@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/integration/internal/aged"
+	"github.com/pushd/pushd/integration/internal/disks"
 	"github.com/pushd/pushd/integration/internal/harness"
 	"github.com/pushd/pushd/integration/nemesis"
 	"github.com/pushd/pushd/integration/netns"
@@ -118,7 +119,7 @@ func newChaos(t *testing.T, nodes int) *chaos {
 	}
 	l := newLab(t, nodes, append(harness.OpenFlags, "--min-free-mib", "24", "--auth-keys-file", keys)...)
 	for _, p := range l.nodes {
-		p.Dir, p.Token, p.Args = smallDisk(t, chaosDiskMiB), witness.AdminKey, harness.Without(p.Args, []string{"--insecure-no-auth"})
+		p.Dir, p.Token, p.Args = disks.Small(t, chaosDiskMiB), witness.AdminKey, harness.Without(p.Args, []string{"--insecure-no-auth"})
 		t.Cleanup(p.End)
 	}
 	c := &chaos{

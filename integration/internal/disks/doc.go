@@ -1,0 +1,2 @@
+// Package disks gives real nodes small, nearly full and slow disks, on Linux.
+package disks

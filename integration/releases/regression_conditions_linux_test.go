@@ -1,0 +1,176 @@
+//go:build release
+
+package releases
+
+import (
+	"bytes"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+
+	"github.com/pushd/pushd/integration/internal/disks"
+	"github.com/pushd/pushd/integration/internal/harness"
+)
+
+const (
+	clientMemory = 48 << 20
+	diskMiB      = 1000
+	lowDiskMiB   = 150 // between the minimum, which is a tenth of the disk, and twice that
+)
+
+// condition is something that happens to a cluster while ordinary clients use its first node.
+type condition struct {
+	name    string
+	sizes   []int            // of the cluster
+	flags   []string         // of every node
+	clients []ordinaryClient // beside the usual ones
+
+	begin  func(*trial) // optional: before clients arrive
+	last   func(*trial) // while they arrive
+	finish func(*trial) // optional: while their last attempts are under way
+}
+
+var (
+	bothSizes   = []int{1, 3}
+	smallBudget = []string{"--max-client-memory", fmt.Sprint(clientMemory)}
+	largeEvents = ordinaryClient{"feed of large events", 1, 50 * time.Millisecond, publishing("feed", 200_000)}
+)
+
+var conditions = []condition{
+	{name: "client memory at 80%", sizes: bothSizes, flags: smallBudget, begin: fillingMemory(0.8), last: lasting(7 * time.Second)},
+	{name: "client memory at 100%", sizes: bothSizes, flags: smallBudget, begin: fillingMemory(1), last: lasting(7 * time.Second)},
+	{name: "clients that never read a script", sizes: bothSizes, last: neverReading("/pushd.js")},
+	{name: "clients that never read the guide", sizes: []int{1}, last: neverReading("/openapi.json")},
+	{name: "clients that never read events", sizes: bothSizes, begin: storeLargePage, last: neverReading("/v1/topics/page/events")},
+	{name: "nearly full disks", sizes: bothSizes, clients: []ordinaryClient{largeEvents}, begin: fillDisks, last: lasting(25 * time.Second)},
+	{name: "all disks slow", sizes: bothSizes, last: func(s *trial) { slowDown(s.syncs) }},
+	{name: "another node's disk slow", sizes: []int{3}, last: func(s *trial) { slowDown(s.syncs[1:2]) }},
+	{name: "another node drains", sizes: []int{3}, last: drainAnother},
+	// The balancer has stopped sending requests, but polls and pulls still wait.
+	{name: "the node drains", sizes: bothSizes, last: lasting(2600 * time.Millisecond), finish: func(s *trial) { s.nodes[0].Stop() }},
+}
+
+func lasting(d time.Duration) func(*trial) { return func(*trial) { time.Sleep(d) } }
+
+// fillingMemory adds idle subscribers until a share of the first node's budget is in use.
+func fillingMemory(share float64) func(*trial) {
+	return func(s *trial) {
+		p, topics := s.nodes[0], 0
+		p.WaitUpTo(harness.SlowWithin, "the use of client memory", func() error {
+			metrics, err := p.Get("/metrics")
+			if err != nil {
+				return err
+			}
+			used, err := numberAfter(string(metrics), "pushd_client_memory_bytes ")
+			if err != nil || used >= share*clientMemory {
+				return err
+			}
+			const mostPerSubscriber = 32 << 10
+			for range 4 + int(share*clientMemory-used)/mostPerSubscriber {
+				var query strings.Builder
+				for range 64 {
+					topics++
+					fmt.Fprintf(&query, "&topic=idle.%0100d", topics)
+				}
+				_, err = s.routes[0].open(s.t.Context(), http.MethodGet, "/v1/events?after=latest"+query.String(), "", "Accept", "text/event-stream")
+			}
+			return fmt.Errorf("%.0f bytes are in use; the last subscriber got %v", used, err)
+		})
+	}
+}
+
+func storeLargePage(s *trial) {
+	for range 4 {
+		s.nodes[0].Store("page", strings.Repeat("x", 50_000))
+	}
+}
+
+// neverReading has 200 HTTP/2 connections and 20 with HTTP/1.1 request a path 40 times, all at once. They read
+// nothing, and leave after a while.
+func neverReading(path string) func(*trial) {
+	const withHTTP2, withHTTP1, requests = 200, 20, 40
+	return func(s *trial) {
+		pending := map[net.Conn][]byte{}
+		for range withHTTP2 {
+			pending[s.dial("h2")] = requestsWithoutWindow(path, requests)
+		}
+		for range withHTTP1 {
+			pending[s.dial("http/1.1")] = bytes.Repeat([]byte("GET "+path+" HTTP/1.1\r\nHost: node\r\n\r\n"), requests)
+		}
+		for conn, text := range pending {
+			_, _ = conn.Write(text) // the node may close these
+		}
+		time.Sleep(6 * time.Second)
+		for conn := range pending {
+			_ = conn.Close()
+		}
+		time.Sleep(2 * time.Second)
+	}
+}
+
+// dial connects to the first node.
+func (s *trial) dial(protocol string) net.Conn {
+	config := s.nodes[0].Trust.Clone()
+	config.NextProtos = []string{protocol}
+	conn, err := tls.Dial("tcp", s.nodes[0].Client, config)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+// requestsWithoutWindow returns the start of an HTTP/2 connection on which the node can send no response body.
+func requestsWithoutWindow(path string, n uint32) []byte {
+	var block bytes.Buffer
+	fields := hpack.NewEncoder(&block)
+	for name, value := range map[string]string{":method": "GET", ":scheme": "https", ":authority": "node", ":path": path} {
+		_ = fields.WriteField(hpack.HeaderField{Name: name, Value: value})
+	}
+	out := bytes.NewBufferString(http2.ClientPreface)
+	frames := http2.NewFramer(out, nil)
+	_ = frames.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0})
+	for i := range n {
+		_ = frames.WriteHeaders(http2.HeadersFrameParam{StreamID: 2*i + 1, BlockFragment: block.Bytes(), EndStream: true, EndHeaders: true})
+	}
+	return out.Bytes()
+}
+
+// fillDisks keeps every disk nearly full, whatever its node writes or removes.
+func fillDisks(s *trial) {
+	for _, p := range s.nodes {
+		fill := func() {
+			err := disks.LeaveFree(p.Dir, lowDiskMiB)
+			if err != nil {
+				s.t.Errorf("fill the disk of %s: %v", p.Name, err)
+			}
+		}
+		fill()
+		s.inBackground(50*time.Millisecond, fill)
+	}
+}
+
+// slowDown makes syncs slow for long enough to count as a stall, then one of them much slower, and finally prompt again.
+func slowDown(syncs []*disks.Syncs) {
+	const ms = time.Millisecond
+	for _, phase := range []struct{ delay, lasts time.Duration }{
+		{100 * ms, 2000 * ms}, {600 * ms, 6000 * ms}, {700 * ms, 5000 * ms}, {3000 * ms, 2000 * ms}, {600 * ms, 7000 * ms}, {0, 5000 * ms},
+	} {
+		for _, disk := range syncs {
+			disk.SetDelay(phase.delay)
+		}
+		time.Sleep(phase.lasts)
+	}
+}
+
+func drainAnother(s *trial) {
+	time.Sleep(2 * time.Second)
+	s.nodes[1].Stop()
+	time.Sleep(4 * time.Second)
+}
