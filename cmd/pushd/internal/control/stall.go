@@ -39,6 +39,35 @@ func failsRequests(s wal.Stall) bool { return isReported(s) && s.Sync > failingS
 // isFaster reports whether one disk is much faster than another.
 func isFaster(s, than wal.Stall) bool { return fasterBy*s.Sync < than.Sync }
 
+// diskComparison is one look at this node's disk and those of the catalog's voters.
+type diskComparison struct {
+	reported    bool // this disk's stall is reported
+	outpaced    bool // its syncs are long enough to fail requests, and those of a quorum are much shorter
+	othersSound bool // a quorum has no reported stall
+}
+
+// stallVerdict says whether a node's disk fails requests that other nodes would serve. It remembers results, not
+// readings: an earlier reading of one disk says nothing beside the present one of another.
+type stallVerdict struct {
+	fails       bool
+	outpacedFor time.Duration // without interruption
+}
+
+// next returns the verdict after another look.
+func (v stallVerdict) next(c diskComparison) (next stallVerdict) {
+	if c.outpaced {
+		next.outpacedFor = v.outpacedFor + stallLook
+	}
+	switch {
+	case !c.reported:
+	case c.othersSound: // one prompt sync of a throttled disk does not end its failure
+		next.fails = v.fails || c.outpaced
+	default: // among stalled disks, each is the slowest for a moment
+		next.fails = next.outpacedFor > failingSync
+	}
+	return next
+}
+
 // stallWatch compares this node's disk with those of the storage nodes. It asks them only while that can matter.
 type stallWatch struct {
 	n     *Controller
@@ -49,7 +78,7 @@ type stallWatch struct {
 // run watches until ctx ends. Unlike the reconciler, it never waits for the disk.
 func (w *stallWatch) run(ctx context.Context) {
 	n, reported := w.n, false
-	var failing wal.Stall // the newest reading that failed requests: one prompt sync of a throttled disk does not end that
+	var verdict stallVerdict
 	for broker.Pause(ctx, stallLook-time.Duration(time.Now().UnixNano())%stallLook) {
 		if n.store.Stall().For > 0 || n.readiness.leaderless.Load() != nil {
 			w.peers.Store(new(w.askPeers(ctx)))
@@ -60,10 +89,8 @@ func (w *stallWatch) run(ctx context.Context) {
 		if own.Slow() {
 			w.keepIrreplaceable(own)
 		}
-		if failsRequests(own) || !isReported(own) {
-			failing = own
-		}
-		w.fails.Store(failsRequests(failing) && w.hasFasterQuorum(n.catalogGroup, failing))
+		verdict = verdict.next(w.compare(own))
+		w.fails.Store(verdict.fails)
 		switch {
 		case isReported(own) && !reported:
 			reported = true
@@ -72,6 +99,18 @@ func (w *stallWatch) run(ctx context.Context) {
 			reported = false
 			n.log.Info("the disk has recovered")
 		}
+	}
+}
+
+func (w *stallWatch) compare(own wal.Stall) diskComparison {
+	if !own.Slow() && !isReported(own) {
+		return diskComparison{}
+	}
+	g := w.n.catalogGroup
+	return diskComparison{
+		reported:    isReported(own),
+		outpaced:    own.Sync > failingSync && w.hasFasterQuorum(g, own),
+		othersSound: w.hasQuorum(g, func(s wal.Stall) bool { return !isReported(s) }),
 	}
 }
 
