@@ -49,14 +49,20 @@ func (n *Node) Stop(ctx context.Context) {
 }
 
 // giveNotice keeps serving until load balancers have noticed that the node is
-// no longer ready. That leaves time for the rest of the drain.
+// no longer ready. That leaves time for the rest of the drain. A raised drain
+// timeout says how long they need; otherwise the node counts their checks.
 func (n *Node) giveNotice(ctx context.Context) {
+	if !n.probes.isChecked(time.Now()) {
+		return
+	}
 	notice := max(noticeLimit, n.reloadable().DrainTimeout-afterNotice)
+	n.log.Info("the node keeps serving until its health checkers have noticed the stop", "limit", notice.String())
+	if notice > noticeLimit {
+		broker.Pause(ctx, notice)
+		return
+	}
 	limit, cancel := context.WithTimeout(ctx, notice)
 	defer cancel()
-	if n.probes.waiting(time.Now()) {
-		n.log.Info("the node keeps serving until its health checkers have noticed the stop", "limit", notice.String())
-	}
 	tick := time.NewTicker(noticeLook)
 	defer tick.Stop()
 	for n.probes.waiting(time.Now()) {

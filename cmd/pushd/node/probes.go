@@ -4,13 +4,13 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 )
 
 const (
 	// Checkers behind one address cannot be told apart, nor can three of them from one that checks three times as often.
+	// With the default drain timeout, a node assumes that many.
 	checkersPerSource = 3
 	noticeProbes      = 2 * checkersPerSource // refusals, after which each checker of a source has seen two
 
@@ -30,15 +30,14 @@ func sourceOf(r *http.Request) probeSource {
 
 // probeHistory is the recent checks of one source.
 type probeHistory struct {
-	last    time.Time
-	gaps    [checkersPerSource]time.Duration // between its last checks, the newest first
-	refused int                              // since the node is stopping
+	last     time.Time
+	interval time.Duration // the longest between two checks, since any number of checkers may be in step
+	refused  int           // since the node is stopping
 }
 
 // isRegular reports whether the source has checked more than once, and has not missed its next check.
 func (h probeHistory) isRegular(now time.Time) bool {
-	gap := slices.Max(h.gaps[:])
-	return now.Sub(h.last) < 2*gap
+	return now.Sub(h.last) < 2*h.interval
 }
 
 // probes records who asks whether the node is ready.
@@ -58,10 +57,9 @@ func (p *probes) note(source probeSource, refused bool, now time.Time) {
 	}
 	h := p.sources[source]
 	if gap := now.Sub(h.last); gap <= maxProbeGap+maxProbeGap/10 {
-		copy(h.gaps[1:], h.gaps[:])
-		h.gaps[0] = gap
+		h.interval = max(h.interval, gap)
 	} else {
-		clear(h.gaps[:])
+		h.interval = 0
 	}
 	if h.last = now; refused {
 		h.refused++
@@ -77,12 +75,21 @@ func (p *probes) makeRoom(now time.Time) bool {
 	return len(p.sources) < maxProbeSources
 }
 
+// isChecked reports whether any source probes regularly.
+func (p *probes) isChecked(now time.Time) bool {
+	return p.any(func(h probeHistory) bool { return h.isRegular(now) })
+}
+
 // waiting reports whether a load balancer that probes regularly may not have noticed yet that the node stops.
 func (p *probes) waiting(now time.Time) bool {
+	return p.any(func(h probeHistory) bool { return h.refused < noticeProbes && h.isRegular(now) })
+}
+
+func (p *probes) any(passes func(probeHistory) bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, h := range p.sources {
-		if h.refused < noticeProbes && h.isRegular(now) {
+		if passes(h) {
 			return true
 		}
 	}

@@ -35,6 +35,14 @@ func (b balancer) check(ctx context.Context, s *sim) (refusals int) {
 	}
 }
 
+// checkersAt returns n checkers behind one address that check every 5 s, each a duration after the one before.
+func checkersAt(host string, n int, apart time.Duration) (list []balancer) {
+	for i := range n {
+		list = append(list, balancer{host, 5 * time.Second, time.Duration(i) * apart})
+	}
+	return list
+}
+
 func TestAStoppingNodeServesUntilEachCheckerHasSeenTwoFailures(t *testing.T) {
 	const a, b, s = "10.0.2.1", "10.0.2.2", time.Second
 	for name, c := range map[string]struct {
@@ -46,10 +54,13 @@ func TestAStoppingNodeServesUntilEachCheckerHasSeenTwoFailures(t *testing.T) {
 		"nobody":                     {120 * s, nil, 0, s},
 		"a single check":             {120 * s, []balancer{{a, time.Hour, 0}}, 0, s},
 		"every 30 s":                 {120 * s, []balancer{{a, 30 * s, 0}}, 2, 101 * s},
-		"every 5 s":                  {120 * s, []balancer{{a, 5 * s, 0}}, 2, 31 * s},
+		"every 5 s":                  {120 * s, []balancer{{a, 5 * s, 0}}, 2, 101 * s},
 		"a slow one beside a fast":   {120 * s, []balancer{{a, s, 0}, {b, 30 * s, 0}}, 2, 101 * s},
 		"three from one address":     {0, []balancer{{a, 2 * s, 0}, {a, 2 * s, 2 * s / 3}, {a, 2 * s, 4 * s / 3}}, 2, 6 * s},
-		"three at the same moment":   {120 * s, []balancer{{a, 5 * s, 0}, {a, 5 * s, 0}, {a, 5 * s, 0}}, 2, 11 * s},
+		"three at the same moment":   {35 * s, checkersAt(a, 3, 0), 2, 16 * s},
+		"four in step":               {35 * s, checkersAt(a, 4, time.Millisecond), 2, 16 * s},
+		"eight, evenly spread":       {35 * s, checkersAt(a, 8, 5*s/8), 2, 16 * s},
+		"a fast one, with defaults":  {0, []balancer{{a, s / 4, 0}}, 2, 2 * s},
 		"the image's, with defaults": {0, []balancer{{a, 10 * s, 0}}, 0, 6 * s},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -80,6 +91,22 @@ func TestAStoppingNodeServesUntilEachCheckerHasSeenTwoFailures(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestChecksThatHaveEndedDoNotDelayAStop(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.adjust = func(cfg *Config) { cfg.DrainTimeout = 2 * time.Minute }
+		s.start(0)
+		starting, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		balancer{"10.0.2.1", time.Second, 0}.check(starting, s) // as a script that waits for the node
+		time.Sleep(5 * time.Second)
+		began := time.Now()
+		s.Stop(0)
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the node stopped after %v, want at once", took)
+		}
+	})
 }
 
 func TestReconnectsFitIntoWhatTheNoticeHasLeft(t *testing.T) {
