@@ -86,7 +86,7 @@ func (b *Broker) servePublish(ctx context.Context, req []byte) ([]byte, error) {
 // submit stores a batch and returns the result of each proposal. The end of ctx does not affect other batches. The
 // caller must not change the batch any more.
 func (b *batcher) submit(ctx context.Context, s *submission) ([]command.Result, error) {
-	b.pace(ctx, len(s.proposals))
+	b.pace(ctx, s)
 	if err := b.awaitHandOver(ctx, b.log.Writable()); err != nil {
 		return nil, err
 	}

@@ -51,11 +51,11 @@ func (b *Broker) measureBacklogs(p *replica.Replica) {
 	}
 }
 
-// pace precedes a write of some bytes. On a short disk, it gives the backlogs time to give way.
-func (b *batcher) pace(ctx context.Context, bytes int) {
+// pace precedes a write. On a short disk, it gives the backlogs time to give way.
+func (b *batcher) pace(ctx context.Context, s *submission) {
 	noteSpace(b.partition, b.log) // the bounds of backlogs depend on it too
 	b.awaitMeasurement(ctx)
-	if delay := b.partition.WriteDelay(bytes); delay > 0 {
+	if delay := b.partition.WriteDelay(s.proposals, s.events); delay > 0 {
 		sleep.For(ctx, delay)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/internal/space"
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
@@ -63,11 +64,51 @@ func (p *Replica) Space() Space {
 	return Space{space.Decide(p.space.pressure, partitions), p.space.held}
 }
 
-// WriteDelay is [space.Pressure.Delay] for the latest measurement.
-func (p *Replica) WriteDelay(bytes int) time.Duration {
+// WriteDelay is [space.Pressure.Delay] for some encoded proposals, or 0 if no backlog would give way meanwhile. Once the
+// first cuts of a shortage are over, only a backlog that grows has anything left to give.
+func (p *Replica) WriteDelay(proposals []byte, events int) time.Duration {
 	p.space.mu.Lock()
-	defer p.space.mu.Unlock()
-	return p.space.pressure.Delay(bytes)
+	pressure, held := p.space.pressure, p.space.held
+	p.space.mu.Unlock()
+	delay := pressure.Delay(len(proposals))
+	switch {
+	case delay == 0, held != nil && pressure.IsNegligible(totalOf(held)):
+		return 0
+	case pressure.AwaitsCuts(), p.extendsBacklog(proposals, events):
+		return delay
+	}
+	return 0
+}
+
+func totalOf(held map[string]uint64) (total uint64) {
+	for _, bytes := range held {
+		total += bytes
+	}
+	return total
+}
+
+// extendsBacklog reports whether some proposal is a dead letter, or for a topic that has only unfinished events. Any other
+// topic grows no further than it would without a backlog.
+func (p *Replica) extendsBacklog(proposals []byte, events int) (extends bool) {
+	names := map[string]bool{}
+	entry := append(command.AppendPublishHead(nil, 0, 0, events), proposals...)
+	command.EachTopic(entry, func(topic []byte, _ int) { names[string(topic)] = true })
+	rules := p.Space()
+	p.viewAtOnce(func() {
+		for name := range names {
+			extends = extends || retention.IsDeadLetterTopic(name) || p.isAllUnfinished(name, &rules)
+		}
+	})
+	return extends
+}
+
+// isAllUnfinished is a step that reports whether a topic's oldest event is unfinished.
+func (p *Replica) isAllUnfinished(name string, rules *Space) bool {
+	t := p.retaining(name)
+	if t == nil || p.Policies().holders == nil {
+		return false
+	}
+	return p.backlogFrom(t, p.trimRuleOf(t, rules).unfinished, space.Unlimited).events == t.Events()
 }
 
 // NoteHeld sets [Space.Held].

@@ -51,7 +51,18 @@ func (p Pressure) After(elapsed time.Duration, free, minimum int64) Pressure {
 const (
 	paceHorizon = 20 * time.Second       // for which the space above the minimum has to last; cuts take less
 	maxDelay    = 750 * time.Millisecond // of one write
+	cutsWithin  = 2 * ShortGrace         // of a shortage, the backlogs that existed have given way and freed their space
+
+	negligibleShare = 10 // backlogs below a tenth of the minimum have nothing to give
 )
+
+// IsNegligible reports whether backlogs of so many bytes are too small for their cut to be worth a wait.
+func (p Pressure) IsNegligible(backlogs uint64) bool {
+	return backlogs < uint64(p.Minimum/negligibleShare)
+}
+
+// AwaitsCuts reports whether the shortage is so recent that any backlog may still have to give way.
+func (p Pressure) AwaitsCuts() bool { return p.ShortFor < cutsWithin }
 
 // Delay returns how long a write of some bytes waits on a short disk, so that a burst cannot fill it before backlogs have
 // given way. The wait is in proportion to the write's share of the space above the minimum, so small writes do not notice it.
