@@ -74,7 +74,7 @@ func newAbuseSite(t *testing.T) *abuseSite {
 	return s
 }
 
-func (s *abuseSite) connectHTTP2(t *testing.T, f *edgetest.Frames) net.Conn {
+func (s *site) connectHTTP2(t *testing.T, f *edgetest.Frames) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", s.addr)
 	if err != nil {

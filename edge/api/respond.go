@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/edge/console"
+	"github.com/pushd/pushd/edge/http1"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/js"
 	"github.com/pushd/pushd/protocol/wire"
@@ -195,7 +196,9 @@ func embedded(name string, body []byte) Handler {
 			w.WriteHeader(http.StatusNotModified)
 			return nil
 		}
-		WriteBody(w, http.StatusOK, contentType, body)
+		h.Set("Content-Type", contentType)
+		h.Set("Content-Length", strconv.Itoa(len(body)))
+		http1.WriteShared(w, http.StatusOK, body)
 		return nil
 	}
 }

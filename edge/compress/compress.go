@@ -159,11 +159,12 @@ func (z *Compressor) handler(serve api.Handler) api.Handler {
 		if err := serve(answer, r); err != nil {
 			return err
 		}
-		if answer.Status == http.StatusOK && len(answer.Body) >= MinBytes {
+		body := answer.Body
+		if answer.Status == http.StatusOK && len(body) >= MinBytes {
 			done := make(chan []byte, 1)
-			z.Compress(coding, answer.Body, func(body []byte) { done <- body })
-			if body := <-done; body != nil {
-				answer.Body = body
+			z.Compress(coding, body, func(smaller []byte) { done <- smaller })
+			if smaller := <-done; smaller != nil {
+				body = smaller
 				h.Set("Content-Encoding", coding)
 				h.Set("Content-Length", strconv.Itoa(len(body)))
 				h.Del("Accept-Ranges")
@@ -173,8 +174,12 @@ func (z *Compressor) handler(serve api.Handler) api.Handler {
 			}
 		}
 		answer.WriteHeader(http.StatusOK)
+		if answer.IsShared() { // and so is its compressed form
+			http1.WriteShared(w, answer.Status, body)
+			return nil
+		}
 		w.WriteHeader(answer.Status)
-		_, _ = w.Write(answer.Body) // an error means that the client is gone
+		_, _ = w.Write(body) // an error means that the client is gone
 		return nil
 	}
 }

@@ -3,6 +3,7 @@ package http1
 import (
 	"bytes"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,8 @@ type Response struct {
 	Status int
 	NoBody bool // do not send Body, because the request was a HEAD
 	Body   []byte
+
+	shared bool // see WriteShared
 }
 
 // NewResponse returns an empty answer to r, which is nil for a malformed request.
@@ -39,20 +42,54 @@ func (w *Response) WriteHeader(status int) {
 
 func (w *Response) Write(b []byte) (int, error) {
 	w.WriteHeader(http.StatusOK)
-	w.Body = append(w.Body, b...)
+	w.Body, w.shared = append(w.Body, b...), false
 	return len(b), nil
 }
 
-// Bytes returns the encoded answer.
-func (w *Response) Bytes() []byte {
+// WriteShared is w.Write for a whole body that never changes, such as an embedded file. If w is a [Response] or wraps
+// one, that refers to the body instead of copying it.
+func WriteShared(w http.ResponseWriter, status int, body []byte) {
+	w.WriteHeader(status)
+	r := responseOf(w)
+	if r == nil || len(r.Body) > 0 {
+		_, _ = w.Write(body) // an error means that the client is gone
+		return
+	}
+	r.Body, r.shared = slices.Clip(body), true
+}
+
+// responseOf unwraps w as [http.ResponseController] does. It returns nil if no Response is inside.
+func responseOf(w http.ResponseWriter) *Response {
+	for {
+		switch inner := w.(type) {
+		case *Response:
+			return inner
+		case interface{ Unwrap() http.ResponseWriter }:
+			w = inner.Unwrap()
+		default:
+			return nil
+		}
+	}
+}
+
+// IsShared reports whether Body is one that [WriteShared] was given, which must not be changed.
+func (w *Response) IsShared() bool { return w.shared }
+
+// Head returns the encoded status line and headers.
+func (w *Response) Head() []byte {
 	w.WriteHeader(http.StatusOK)
 	b := bytes.NewBuffer(AppendStatus(nil, w.Status))
 	_ = w.Fields.Write(b)
 	b.WriteString("\r\n")
-	if !w.NoBody {
-		b.Write(w.Body)
-	}
 	return b.Bytes()
+}
+
+// Bytes returns the encoded answer.
+func (w *Response) Bytes() []byte {
+	if w.NoBody {
+		return w.Head()
+	}
+	return append(w.Head(), w.Body...)
 }
 
 // AppendStatus appends the status line and the header Date.

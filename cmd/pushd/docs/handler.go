@@ -2,15 +2,12 @@ package docs
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"html/template"
 	"net/http"
 	"path"
 	"strings"
 	"sync"
-	"time"
 	"unicode"
 
 	"github.com/yuin/goldmark"
@@ -18,10 +15,18 @@ import (
 	"github.com/yuin/goldmark/extension"
 	"github.com/yuin/goldmark/parser"
 	"github.com/yuin/goldmark/text"
+
+	"github.com/pushd/pushd/edge/api"
+	"github.com/pushd/pushd/protocol"
 )
 
 // policy lets a page load what the node serves, and nothing else.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+const (
+	maxSearches   = 256 // that run or wait
+	maxQueryBytes = 256 // the rest of a query is ignored
+)
 
 var contentTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8",
@@ -55,11 +60,17 @@ func Handler() http.Handler {
 type site struct {
 	layout *template.Template
 	groups []group
-	bodies map[string][]byte // by path
+	pages  map[string]file // by path
+	assets map[string]file // by path
+
+	// A search reads the whole guide, and anyone may ask for one.
+	searches  chan struct{} // has a value for each that runs or waits
+	searching sync.Mutex    // one runs at a time
 }
 
 func newSite() *site {
-	s := &site{layout: template.Must(template.ParseFS(files, "site/page.html")), bodies: map[string][]byte{}}
+	s := &site{layout: template.Must(template.ParseFS(files, "site/page.html")), pages: map[string]file{}, assets: readAssets()}
+	s.searches = make(chan struct{}, maxSearches)
 	pages := Pages()
 	for _, p := range pages {
 		if len(s.groups) == 0 || s.groups[len(s.groups)-1].Name != p.Group {
@@ -68,7 +79,7 @@ func newSite() *site {
 		g := &s.groups[len(s.groups)-1]
 		g.Pages = append(g.Pages, p)
 	}
-	s.bodies["/docs/"] = s.render(view{Page: Page{Title: "Guide"}, Body: toHTML(read(index)), Top: true})
+	s.pages["/docs/"] = newFile(s.render(view{Page: Page{Title: "Guide"}, Body: toHTML(read(index)), Top: true}))
 	for i, p := range pages {
 		v := view{Page: p, Body: toHTML(read(p.Name))}
 		if i > 0 {
@@ -77,29 +88,12 @@ func newSite() *site {
 		if i+1 < len(pages) {
 			v.After = &pages[i+1]
 		}
-		s.bodies["/docs/"+p.Name] = s.render(v)
+		s.pages["/docs/"+p.Name] = newFile(s.render(v))
 	}
 	for name, parts := range aliases {
-		s.bodies["/docs/"+name] = s.render(view{Page: Page{Title: parts[0].heading}, Body: toHTML(assemble(parts))})
+		s.pages["/docs/"+name] = newFile(s.render(view{Page: Page{Title: parts[0].heading}, Body: toHTML(assemble(parts))}))
 	}
 	return s
-}
-
-// asset returns the embedded file at a URL path, or nil. Assets are read per request, so they occupy no heap in between.
-func asset(urlPath string) []byte {
-	name := strings.TrimPrefix(urlPath, "/docs/")
-	switch ext := path.Ext(name); {
-	case urlPath == "/openapi.json":
-		name = "openapi.json"
-	case strings.HasSuffix(name, ".min.js") || ext == ".txt":
-		name = "site/highlight/" + name
-	case ext == ".js" || ext == ".css":
-		name = "site/" + name
-	case ext != ".svg" && ext != ".png":
-		return nil
-	}
-	body, _ := files.ReadFile(name) // the only possible error is a missing file
-	return body
 }
 
 func (s *site) render(v view) []byte {
@@ -112,35 +106,50 @@ func (s *site) render(v view) []byte {
 }
 
 func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	status, body := http.StatusOK, s.bodies[strings.TrimSuffix(r.URL.Path, ".md")]
-	if q := strings.TrimSpace(r.URL.Query().Get("q")); q != "" && r.URL.Path == "/docs/" {
-		body = s.render(view{Page: Page{Title: "Search"}, Query: q, Hits: Search(q), ShowsHits: true})
-	}
-	if body == nil {
-		body = asset(r.URL.Path)
-	}
 	h := w.Header()
-	if body == nil {
-		status = http.StatusNotFound
-		name := path.Base(r.URL.Path)
-		body = s.render(view{Page: Page{Title: "No such page"}, Query: name, Hits: Search(name), ShowsHits: true})
-	}
-	contentType := contentTypes[path.Ext(r.URL.Path)]
-	if contentType == "" || status != http.StatusOK {
-		contentType = contentTypes[".html"]
-	}
-	h.Set("Content-Type", contentType)
+	h.Set("Content-Type", contentTypes[".html"])
 	h.Set("Cache-Control", "no-cache")
 	h.Set("Content-Security-Policy", policy)
 	h.Set("Referrer-Policy", "no-referrer")
+	query := strings.TrimSpace(r.URL.Query().Get("q"))
+	page, isPage := s.pages[strings.TrimSuffix(r.URL.Path, ".md")]
+	asset, isAsset := s.assets[r.URL.Path]
+	switch {
+	case query != "" && r.URL.Path == "/docs/":
+		s.serveSearch(w, r, http.StatusOK, "Search", query)
+	case isPage:
+		page.serve(w, r)
+	case isAsset:
+		h.Set("Content-Type", contentTypes[path.Ext(r.URL.Path)])
+		asset.serve(w, r)
+	default:
+		s.serveSearch(w, r, http.StatusNotFound, "No such page", path.Base(r.URL.Path))
+	}
+}
+
+// serveSearch responds with the sections that match the beginning of a query.
+func (s *site) serveSearch(w http.ResponseWriter, r *http.Request, status int, title, query string) {
+	select {
+	case s.searches <- struct{}{}:
+	default:
+		api.WriteProblem(w, protocol.Overloaded.Errorf("too many searches of the guide are in progress on this node; retry later"))
+		return
+	}
+	body := s.search(title, strings.ToValidUTF8(query[:min(len(query), maxQueryBytes)], ""))
 	if status != http.StatusOK {
 		w.WriteHeader(status)
 		_, _ = w.Write(body) // the client is gone: there is no one left to tell
 		return
 	}
-	sum := sha256.Sum256(body)
-	h.Set("ETag", `"`+hex.EncodeToString(sum[:12])+`"`)
-	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
+	newFile(body).serveCopy(w, r)
+}
+
+// search renders the result of a search that has a place in s.searches, and frees that.
+func (s *site) search(title, query string) []byte {
+	defer func() { <-s.searches }()
+	s.searching.Lock()
+	defer s.searching.Unlock()
+	return s.render(view{Page: Page{Title: title}, Query: query, Hits: Search(query), ShowsHits: true})
 }
 
 // toHTML renders Markdown. Links to other pages lose their .md.

@@ -24,7 +24,7 @@ type conn struct {
 	resetIDs []uint32  // the last streams that the node has reset
 	forgotID uint32    // the highest one that has left that list
 	live     int32     // streams that are open, or still have a connection or a job
-	charged  int       // bytes of those
+	jobs     int32     // of those
 	lastID   uint32    // the highest stream that the client has opened
 	servedID uint32    // the highest one that the node has accepted
 
@@ -182,11 +182,11 @@ func (c *conn) spend(points int) error {
 	return nil
 }
 
-// spendUnsent charges for a response that was abandoned. Many can end at once, so that never closes the connection:
-// it is enough that no further requests are accepted.
-func (c *conn) spendUnsent(bytes int) {
+// spendGently charges for a response that was abandoned, or a request that was refused at its start. Many can end at
+// once, so that never closes the connection: it is enough that no further requests are accepted.
+func (c *conn) spendGently(points int) {
 	if c.ending < refusing {
-		_ = c.spend(min(bytes/bytesPerPoint, creditBurst/2)) // it had no debt
+		_ = c.spend(min(points, creditBurst/2)) // it had no debt
 	}
 }
 

@@ -20,9 +20,6 @@ const (
 	closed          // the connection has another handler, or none
 )
 
-// goAwayPing follows the first GOAWAY. Its reply follows the client's last request.
-const goAwayPing = "draining"
-
 // Drain ends an HTTP/2 connection gracefully, and makes [loop.Group.WaitIdle] wait for that. It ignores other connections.
 func Drain(raw *loop.Conn) {
 	c, ok := raw.Handler().(*conn)
@@ -70,7 +67,6 @@ func (c *conn) warn() {
 		return
 	}
 	_ = c.frames().WriteGoAway(maxStreamID, http2.ErrCodeNo, nil)
-	_ = c.frames().WritePing(false, [8]byte([]byte(goAwayPing)))
 	c.ending, c.since = warned, c.server.now()
 	c.rearm()
 }

@@ -51,7 +51,9 @@ func (c *conn) receiveControl(f http2.Frame) error {
 	case *http2.RSTStreamFrame:
 		return c.receiveReset(f.StreamID)
 	case *http2.PingFrame:
-		c.receivePing(f)
+		if !f.IsAck() {
+			_ = c.frames().WritePing(true, f.Data)
+		}
 	case *http2.GoAwayFrame:
 		c.stopAccepting()
 	case *http2.PriorityFrame:
@@ -134,15 +136,6 @@ func (c *conn) receiveReset(id uint32) error {
 		return c.spend(costlyFrame - 1)
 	}
 	return nil
-}
-
-func (c *conn) receivePing(f *http2.PingFrame) {
-	switch {
-	case !f.IsAck():
-		_ = c.frames().WritePing(true, f.Data)
-	case c.ending == warned && string(f.Data[:]) == goAwayPing:
-		c.stopAccepting()
-	}
 }
 
 func (c *conn) receiveHeaders(h *head) error {

@@ -5,7 +5,6 @@ import (
 
 	"golang.org/x/net/http2"
 
-	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/limits"
 )
 
@@ -18,7 +17,7 @@ func (c *conn) open(h *head) error {
 	switch {
 	case h.dependency == id:
 		return streamError(id, http2.ErrCodeProtocol)
-	case c.ending >= refusing, c.isFull(), c.rejects():
+	case c.ending >= refusing, c.isFull(), c.rejects(false):
 		c.reset(id, http2.ErrCodeRefusedStream)
 		return c.spend(1) // no fault of the client, which may not have the node's settings yet
 	}
@@ -99,31 +98,6 @@ func (c *conn) isFull() bool {
 		return false
 	}
 	c.server.options.Metrics.ExcessStreams.Add(1)
-	return true
-}
-
-// rejects reports whether the streams hold too much for the node's present memory pressure, and counts that.
-func (c *conn) rejects() bool {
-	m, limit := c.server.memory, sheddingBytes
-	switch p := m.Pressure(); {
-	case p < loop.Shedding:
-		return false
-	case p == loop.Full:
-		limit = loop.Allowance
-	}
-	held := c.charged
-	for _, s := range c.streams {
-		if s.raw == nil {
-			continue
-		}
-		if held += s.raw.Backlog(); s.raw.Admitted() {
-			held -= min(int(s.charged), readerBytes)
-		}
-	}
-	if held <= limit {
-		return false
-	}
-	m.CountRejection()
 	return true
 }
 

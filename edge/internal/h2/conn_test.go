@@ -81,16 +81,21 @@ func TestOnlyStreamsKeepAConnectionOpen(t *testing.T) {
 }
 
 func TestADrainServesTheRequestsThatWereOnTheirWay(t *testing.T) {
-	s := newSite(t)
-	c := s.dial()
-	first := c.open(1)[0]
-	s.draining = true
-	first.send(emptyHead)
-	c.want("1 HEADERS 200 end", "0 GOAWAY 2147483647 NO_ERROR", "0 PING")
-	c.Get(3, "/").Raw(http2.FramePing, http2.FlagPingAck, 0, goAwayPing).Post(5, "/").Data(5, true, "late")
-	c.want("0 GOAWAY 3 NO_ERROR", "5 RST_STREAM REFUSED_STREAM")
-	s.calls[1].send(emptyHead)
-	c.want("3 HEADERS 200 end")
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		c := s.dial()
+		first := c.open(1)[0]
+		s.draining = true
+		first.send(emptyHead)
+		c.want("1 HEADERS 200 end", "0 GOAWAY 2147483647 NO_ERROR")
+		c.Get(3, "/")
+		c.want()
+		s.Pass(goAwayTimeout * 3 / 2)
+		c.Post(5, "/").Data(5, true, "late")
+		c.want("0 GOAWAY 3 NO_ERROR", "5 RST_STREAM REFUSED_STREAM")
+		s.calls[1].send(emptyHead)
+		c.want("3 HEADERS 200 end")
+	})
 }
 
 func TestADrainWaitsForTheBacklogButNotForASilentClient(t *testing.T) {
@@ -105,7 +110,7 @@ func TestADrainWaitsForTheBacklogButNotForASilentClient(t *testing.T) {
 		s.Pass(3 * time.Second)
 		c.socket.Full = false
 		s.Pass(time.Second / 2)
-		c.want("1 HEADERS 200 end", "0 GOAWAY 2147483647 NO_ERROR", "0 PING", "0 GOAWAY 1 NO_ERROR")
+		c.want("1 HEADERS 200 end", "0 GOAWAY 2147483647 NO_ERROR", "0 GOAWAY 1 NO_ERROR")
 		if s.Pass(2 * goAwayTimeout); !c.socket.Conn.Closed() || s.used() != 0 {
 			t.Errorf("got an open connection or %d bytes in use, want neither", s.used())
 		}
@@ -150,24 +155,6 @@ func TestAResetStreamCountsUntilItsJobReturns(t *testing.T) {
 	c.want(fmt.Sprint(id-2, " RST_STREAM REFUSED_STREAM"))
 	c.Get(id, "/")
 	c.want()
-}
-
-func TestUnderPressureOnlyAConnectionThatHoldsMuchIsRefused(t *testing.T) {
-	s := newSite(t)
-	greedy, modest := s.dial(), s.dial()
-	greedy.open(maxStreams - 1)
-	s.server.memory.Add(edgetest.MemoryBytes / 4 * 3)
-	greedy.Get(999, "/")
-	greedy.want("999 RST_STREAM REFUSED_STREAM")
-	s.server.memory.Add(edgetest.MemoryBytes / 4)
-	modest.open(10)
-	modest.want()
-	s.serve = func(k *call) { k.conn.Admit(maxStreams) }
-	proxy := s.dial()
-	for id := uint32(1); id < 2*maxStreams; id += 2 {
-		proxy.Get(id, "/")
-		proxy.want()
-	}
 }
 
 func TestCreditLastsForWhatBusyClientsSend(t *testing.T) {

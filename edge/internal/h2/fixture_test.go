@@ -128,9 +128,15 @@ func (c *client) flush() {
 }
 
 // exchange sends the collected frames, and describes those that the server has sent since the last call.
-func (c *client) exchange() (frames []string) {
+func (c *client) exchange() []string {
 	c.site.t.Helper()
 	c.flush()
+	return c.written()
+}
+
+// written is exchange without a turn of the loop, which would wait for its jobs.
+func (c *client) written() (frames []string) {
+	c.site.t.Helper()
 	c.unread.Reset(c.socket.Got)
 	c.socket.Got = ""
 	for {

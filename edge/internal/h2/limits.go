@@ -61,7 +61,7 @@ const (
 	maxNames     = 256           // header names whose other spelling is cached
 	maxNameBytes = 64
 
-	goAwayTimeout = time.Second // for the reply to the first GOAWAY, and for the client to close after the last
+	goAwayTimeout = time.Second // for requests that crossed the first GOAWAY, and for the client to close after the last
 )
 
 // Estimates for the memory budget.
@@ -71,7 +71,6 @@ const (
 	jobBytes       = 8 << 10  // a goroutine that works for a stream
 	firstReadBytes = 32 << 10 // the most that a handler allocates before a body arrives
 
-	// A connection whose streams hold more opens no others while the node sheds load.
+	// A connection whose streams hold more for its client opens no others while the node sheds load.
 	sheddingBytes = 256 << 10
-	readerBytes   = 4 << 10 // of each subscriber do not count for that: the node limits subscribers by itself
 )

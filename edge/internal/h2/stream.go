@@ -49,11 +49,13 @@ func newStream(c *conn, h *head, r *http.Request, length int64) *stream {
 	return s
 }
 
-// start passes the request to the router. Memory is checked again, because the requests before it may have taken much.
+// start passes the request to the router. Memory is checked again, because the requests before it may have taken much,
+// and because a small body has usually arrived by now.
 func (s *stream) start(r *http.Request, refusal error) {
 	c, o := s.conn, &s.conn.server.options
-	if s.charged < int32(c.charged) && c.rejects() {
+	if c.live > 1 && c.rejects(!s.requestEnded()) {
 		c.reset(s.id, http2.ErrCodeRefusedStream)
+		c.spendGently(1)
 		return
 	}
 	raw := o.Loop.AddStream(s, c.streamClient())
@@ -114,12 +116,13 @@ func (s *stream) AwaitsTurn(d time.Duration) bool {
 // AddJobs implements [loop.Stream].
 func (s *stream) AddJobs(n int) {
 	s.jobs += int32(n)
+	s.conn.jobs += int32(n)
 	s.recharge()
 }
 
 // Close implements [loop.Stream]. It resets an open stream, so that the client takes no part of a response for all of it.
 func (s *stream) Close() {
-	s.conn.spendUnsent(s.raw.Backlog())
+	s.conn.spendGently(s.raw.Backlog() / bytesPerPoint)
 	s.raw = nil
 	if s.ended {
 		s.recharge()
@@ -163,6 +166,5 @@ func (s *stream) recharge() {
 		s.conn.live--
 	}
 	s.conn.server.memory.Add(int(bytes - s.charged))
-	s.conn.charged += int(bytes - s.charged)
 	s.charged = bytes
 }

@@ -91,7 +91,7 @@ func (s *stream) receiveTrailers(h *head) error {
 // limitUnread rejects a body that the node has no memory for.
 func (s *stream) limitUnread() {
 	m := s.conn.server.memory
-	if p := m.Pressure(); p >= loop.Tight && s.body.unread.Len() > loop.Allowance || p == loop.Full && s.conn.rejects() {
+	if p := m.Pressure(); p >= loop.Tight && s.body.unread.Len() > loop.Allowance || p == loop.Full && s.conn.rejects(!s.requestEnded()) {
 		s.reject(m.Reject("this request body"))
 	}
 	s.poolUnread()

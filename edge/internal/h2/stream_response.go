@@ -48,7 +48,7 @@ func (s *stream) writable() bool {
 
 // wait returns the error of a write that cannot continue now.
 func (s *stream) wait() error {
-	if !s.wantsWrite && s.conn.server.memory.Pressure() == loop.Full && s.conn.rejects() {
+	if !s.wantsWrite && s.conn.server.memory.Pressure() == loop.Full && s.conn.rejects(false) {
 		return errNoMemory
 	}
 	s.notify() // it may only have used up its turn

@@ -46,7 +46,7 @@ func (x *exchange) startHandler(head *http.Request) {
 		ctx = limits.WithClient(ctx, c.conn.Client)
 	}
 	x.cancel, x.isPoll = cancel, c.server.IsPoll != nil && c.server.IsPoll(head)
-	r, w := head.WithContext(ctx), http1.NewResponse(head)
+	r, w := head.WithContext(ctx), &meteredResponse{Response: http1.NewResponse(head), memory: c.conn.Memory()}
 	r.Body = http.NoBody
 	if addr := c.conn.Addr(); addr != nil {
 		r.RemoteAddr = addr.String()
@@ -61,17 +61,19 @@ func (x *exchange) startHandler(head *http.Request) {
 		Owner: x, Conn: d, Client: client,
 		Work: func() error { return runHandler(c.server.Handler, w, r) },
 		Done: func(err error) {
+			w.refund()
 			if err != nil {
 				c.conn.Close()
 				return
 			}
-			c.Respond(w, r.Close || http1.HasToken(w.Fields["Connection"], "close"))
+			c.Respond(w.Response, r.Close || http1.HasToken(w.Fields["Connection"], "close"))
 		},
+		Discard: w.refund,
 	})
 }
 
-// runHandler returns an error if the handler aborted its response.
-func runHandler(h http.Handler, w *http1.Response, r *http.Request) (err error) {
+// runHandler returns an error if the handler aborted its response, or the node has no memory for it.
+func runHandler(h http.Handler, w *meteredResponse, r *http.Request) (err error) {
 	defer func() {
 		if reason := recover(); reason == http.ErrAbortHandler {
 			err = http.ErrAbortHandler
@@ -84,7 +86,7 @@ func runHandler(h http.Handler, w *http1.Response, r *http.Request) (err error) 
 	if bodyAllowed(w.Status) && w.Fields.Get("Content-Length") == "" {
 		w.Fields.Set("Content-Length", strconv.Itoa(len(w.Body)))
 	}
-	return nil
+	return w.refusal
 }
 
 func bodyAllowed(status int) bool {

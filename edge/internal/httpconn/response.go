@@ -32,18 +32,29 @@ func (c *Conn) Respond(w *http1.Response, last bool) {
 	if last {
 		w.Fields.Set("Connection", "close")
 	}
-	c.RespondBytes(w.Bytes(), last)
+	if w.IsShared() && !w.NoBody {
+		c.respond(w.Head(), w.Body, last)
+	} else {
+		c.respond(w.Bytes(), nil, last)
+	}
 }
 
 // RespondBytes is Respond for an encoded response.
-func (c *Conn) RespondBytes(response []byte, last bool) {
+func (c *Conn) RespondBytes(response []byte, last bool) { c.respond(response, nil, last) }
+
+// respond sends an encoded response, or its head and a body that never changes.
+func (c *Conn) respond(response, sharedBody []byte, last bool) {
 	c.endPending()
 	if x := c.exchange; x != nil && (x.framing.Ended() || x.closeAfter || x.awaitsContinue || c.conn.IsStream()) {
 		c.exchange = nil
 	}
 	c.conn.SetHandler(c)
 	c.server.Limiter.ReaderLeft(c.conn.Client) // before the client can have the response and send the next request
-	c.conn.Send(response)
+	if sharedBody == nil {
+		c.conn.Send(response)
+	} else {
+		c.conn.SendShared(response, sharedBody)
+	}
 	switch {
 	case c.conn.Closed():
 	case c.exchange != nil:

@@ -13,10 +13,11 @@ import (
 // backlog holds bytes that the socket has not accepted yet. Until it is empty, the
 // loop reads no more events for the connection.
 type backlog struct {
-	bufs  [][]byte
-	bytes int
-	tick  uint32 // when the socket last accepted something
-	since int32  // bytes that a stream has accepted since then
+	bufs   [][]byte
+	bytes  int
+	shared int    // bytes at its end that SendShared has queued
+	tick   uint32 // when the socket last accepted something
+	since  int32  // bytes that a stream has accepted since then
 }
 
 var backlogs = sync.Pool{New: func() any { return new(backlog) }}
@@ -41,6 +42,18 @@ func (c *Conn) Send(b []byte) {
 		c.Memory().shed(c)
 	default:
 		c.Queue(slices.Clip(slices.Clone(b[n:])))
+	}
+}
+
+// SendShared is Send for a head and a body that never changes, such as an embedded file. Neither is copied, so the
+// body needs no memory of the connection's own.
+func (c *Conn) SendShared(head, body []byte) {
+	n, _ := c.Write([][]byte{head, body})
+	head, body = head[min(n, len(head)):], body[max(0, n-len(head)):]
+	c.Queue(head)
+	c.Queue(body)
+	if c.backlog != nil {
+		c.backlog.shared = len(body)
 	}
 }
 
@@ -88,6 +101,14 @@ func (c *Conn) Backlog() int {
 		return 0
 	}
 	return c.backlog.bytes
+}
+
+// OwnBacklog is Backlog without the body that SendShared has queued.
+func (c *Conn) OwnBacklog() int {
+	if c.backlog == nil {
+		return 0
+	}
+	return max(0, c.backlog.bytes-c.backlog.shared)
 }
 
 // Stalled reports whether the socket has accepted none of its backlog for a duration.

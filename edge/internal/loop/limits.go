@@ -29,6 +29,9 @@ const (
 	waiterBytes    = 1 << 20         // assumed for each waiter that is resumed
 	maxPooledInput = 2 * ReadBuffer  // larger input buffers are not kept for small input
 
+	overdraftShare = 4 // of the budget, by which small requests may exceed it
+	responseShare  = 8 // of a full budget, which the responses of handlers may take
+
 	unverifiedShare = 8        // Memory.Unverified is an eighth of the budget
 	maxUnverified   = 32 << 20 // and at most so many bytes
 

@@ -31,6 +31,7 @@ type Memory struct {
 	configured int64 // bytes; 0: half of the Go runtime's memory limit
 	limit      atomic.Int64
 	used       atomic.Int64
+	responses  atomic.Int64 // the part of used that GrowResponse has charged
 	reached    atomic.Uint64
 
 	gauge  atomic.Pointer[func() int64] // see Include
@@ -61,6 +62,12 @@ func (m *Memory) Pressure() Pressure {
 		return Tight
 	}
 	return Full
+}
+
+// Overdrawn reports whether the work that a [Full] node still accepts has taken it far beyond the limit.
+func (m *Memory) Overdrawn() bool {
+	limit := m.limit.Load()
+	return limit > 0 && m.used.Load() > limit+limit/overdraftShare
 }
 
 // Usage returns the bytes in use and the limit, which is 0 if there is none.
@@ -112,4 +119,21 @@ func (m *Memory) Grow(n, size int) error {
 		return m.Reject("this request body")
 	}
 	return nil
+}
+
+// GrowResponse charges a handler's response as it grows from one size to another. It returns an error for a large one
+// while the responses of other handlers contribute to a shortage. The charge stands even then.
+func (m *Memory) GrowResponse(from, to int) error {
+	m.Add(to - from)
+	others := m.responses.Add(int64(to-from)) - int64(to)
+	if to > Allowance && m.Pressure() == Full && others > m.limit.Load()/responseShare {
+		return m.Reject("this response")
+	}
+	return nil
+}
+
+// RefundResponse ends the charge of a response.
+func (m *Memory) RefundResponse(size int) {
+	m.Add(-size)
+	m.responses.Add(-int64(size))
 }
