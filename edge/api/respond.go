@@ -8,12 +8,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"mime"
 	"net/http"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pushd/pushd/edge/console"
@@ -125,8 +128,17 @@ func LimitWrite(w http.ResponseWriter, d time.Duration) {
 // files, and connect only to the node that served it.
 const consolePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// StaticRoutes returns the routes of the embedded files.
+// StaticRoutes returns the routes of the embedded files. The caller may change them.
 func StaticRoutes() []Route {
+	list := slices.Clone(staticRoutes())
+	for i := range list {
+		list[i].Methods, list[i].Options = maps.Clone(list[i].Methods), maps.Clone(list[i].Options)
+	}
+	return list
+}
+
+// staticRoutes bundles and hashes the files once for all servers.
+var staticRoutes = sync.OnceValue(func() []Route {
 	recovery := Page("/pusher-recovery.js", forAnyPage(embedded("pusher-recovery.js", js.PusherRecovery())))
 	recovery.AnyOrigin = true
 	list := []Route{
@@ -145,7 +157,7 @@ func StaticRoutes() []Route {
 		list = append(list, Page(at, file(console.Files, f.Name())))
 	}
 	return list
-}
+})
 
 // forAnyPage lets pages of all origins load a file. The file has no secrets, and the
 // node checks the origin again when the page uses the API.
