@@ -55,10 +55,12 @@ type Compressor struct {
 	bytes         int // of recent
 }
 
-// compressedKey identifies a compressed answer.
+// compressedKey identifies a compressed answer by its hash, or a body that never changes by its address and size.
 type compressedKey struct {
 	coding string
 	sum    [sha256.Size]byte
+	shared *byte
+	size   int
 }
 
 type compressed struct {
@@ -71,7 +73,10 @@ type compressed struct {
 // the result is known, it does so at once, else later from another goroutine. body must
 // not change before that.
 func (z *Compressor) Compress(coding string, body []byte, done func([]byte)) {
-	key := compressedKey{coding, sha256.Sum256(body)}
+	z.compress(compressedKey{coding: coding, sum: sha256.Sum256(body)}, body, done)
+}
+
+func (z *Compressor) compress(key compressedKey, body []byte, done func([]byte)) {
 	z.mu.Lock()
 	c := z.recent[key]
 	if c == nil {
@@ -82,7 +87,7 @@ func (z *Compressor) Compress(coding string, body []byte, done func([]byte)) {
 		c = &compressed{waiting: []func([]byte){done}}
 		z.keep(key, c)
 		z.mu.Unlock()
-		z.Tasks.Go(func() { z.finish(c, z.encode(coding, body)) })
+		z.Tasks.Go(func() { z.finish(c, z.encode(key.coding, body)) })
 	case c.ready:
 		z.mu.Unlock()
 		done(c.body)
@@ -161,9 +166,7 @@ func (z *Compressor) handler(serve api.Handler) api.Handler {
 		}
 		body := answer.Body
 		if answer.Status == http.StatusOK && len(body) >= MinBytes {
-			done := make(chan []byte, 1)
-			z.Compress(coding, body, func(smaller []byte) { done <- smaller })
-			if smaller := <-done; smaller != nil {
+			if smaller := z.await(coding, answer); smaller != nil {
 				body = smaller
 				h.Set("Content-Encoding", coding)
 				h.Set("Content-Length", strconv.Itoa(len(body)))
@@ -182,4 +185,16 @@ func (z *Compressor) handler(serve api.Handler) api.Handler {
 		_, _ = w.Write(body) // an error means that the client is gone
 		return nil
 	}
+}
+
+// await returns the compressed form of a body that is not empty, or nil if that is not smaller.
+func (z *Compressor) await(coding string, w *http1.Response) []byte {
+	result := make(chan []byte, 1)
+	done := func(smaller []byte) { result <- smaller }
+	if w.IsShared() {
+		z.compress(compressedKey{coding: coding, shared: &w.Body[0], size: len(w.Body)}, w.Body, done)
+	} else {
+		z.Compress(coding, w.Body, done)
+	}
+	return <-result
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -98,10 +99,10 @@ func neverReading(path string) func(*trial) {
 	return func(s *trial) {
 		pending := map[net.Conn][]byte{}
 		for range withHTTP2 {
-			pending[s.dial("h2")] = requestsWithoutWindow(path, requests)
+			pending[dial(s.nodes[0], "h2")] = requestsWithoutWindow([]string{path}, "identity", requests)
 		}
 		for range withHTTP1 {
-			pending[s.dial("http/1.1")] = bytes.Repeat([]byte("GET "+path+" HTTP/1.1\r\nHost: node\r\n\r\n"), requests)
+			pending[dial(s.nodes[0], "http/1.1")] = bytes.Repeat([]byte("GET "+path+" HTTP/1.1\r\nHost: node\r\n\r\n"), requests)
 		}
 		for conn, text := range pending {
 			_, _ = conn.Write(text) // the node may close these
@@ -114,30 +115,33 @@ func neverReading(path string) func(*trial) {
 	}
 }
 
-// dial connects to the first node.
-func (s *trial) dial(protocol string) net.Conn {
-	config := s.nodes[0].Trust.Clone()
+// dial connects to a node until the test ends.
+func dial(p *harness.Process, protocol string) net.Conn {
+	config := p.Trust.Clone()
 	config.NextProtos = []string{protocol}
-	conn, err := tls.Dial("tcp", s.nodes[0].Client, config)
+	conn, err := tls.Dial("tcp", p.Client, config)
 	if err != nil {
-		s.t.Fatal(err)
+		p.T.Fatal(err)
 	}
-	s.t.Cleanup(func() { _ = conn.Close() })
+	p.T.Cleanup(func() { _ = conn.NetConn().Close() })
 	return conn
 }
 
-// requestsWithoutWindow returns the start of an HTTP/2 connection on which the node can send no response body.
-func requestsWithoutWindow(path string, n uint32) []byte {
-	var block bytes.Buffer
-	fields := hpack.NewEncoder(&block)
-	for name, value := range map[string]string{":method": "GET", ":scheme": "https", ":authority": "node", ":path": path} {
-		_ = fields.WriteField(hpack.HeaderField{Name: name, Value: value})
-	}
+// requestsWithoutWindow returns the start of an HTTP/2 connection on which the node can send no response body. Its n
+// requests take the paths in turn.
+func requestsWithoutWindow(paths []string, coding string, n int) []byte {
 	out := bytes.NewBufferString(http2.ClientPreface)
 	frames := http2.NewFramer(out, nil)
 	_ = frames.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0})
+	var block bytes.Buffer
+	fields := hpack.NewEncoder(&block)
 	for i := range n {
-		_ = frames.WriteHeaders(http2.HeadersFrameParam{StreamID: 2*i + 1, BlockFragment: block.Bytes(), EndStream: true, EndHeaders: true})
+		block.Reset()
+		head := []string{":method", "GET", ":scheme", "https", ":authority", "node", ":path", paths[i%len(paths)], "accept-encoding", coding}
+		for field := range slices.Chunk(head, 2) {
+			_ = fields.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]})
+		}
+		_ = frames.WriteHeaders(http2.HeadersFrameParam{StreamID: uint32(2*i + 1), BlockFragment: block.Bytes(), EndStream: true, EndHeaders: true})
 	}
 	return out.Bytes()
 }

@@ -204,15 +204,21 @@ func checkPeakMemory(p *harness.Process) error {
 	if p.HasEnded() && p.Cmd.ProcessState.Success() {
 		return nil
 	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
-	if err != nil {
-		return fmt.Errorf("the node has crashed: %w", err)
-	}
-	peakKiB, err := numberAfter(string(status), "VmHWM:")
-	if peakKiB > containerMiB<<10 {
-		return fmt.Errorf("a peak of %.0f MiB", peakKiB/1024)
+	peak, err := peakMiB(p)
+	if peak > containerMiB {
+		return fmt.Errorf("a peak of %.0f MiB", peak)
 	}
 	return err
+}
+
+// peakMiB returns the most resident memory that a running node has had.
+func peakMiB(p *harness.Process) (float64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
+	if err != nil {
+		return 0, fmt.Errorf("the node has crashed: %w", err)
+	}
+	kib, err := numberAfter(string(status), "VmHWM:")
+	return kib / 1024, err
 }
 
 // numberAfter returns the value of the line that starts with a label.

@@ -26,6 +26,7 @@ for program in "${programs[@]}"; do
 	command -v "${program%%:*}" >/dev/null || missing+=("${program#*:}")
 done
 /usr/bin/python3 -c "import websockets" 2>/dev/null || missing+=(python3-websockets)
+/usr/bin/python3 -c "import httpx, h2" 2>/dev/null || missing+=(python3-httpx python3-h2)
 /usr/bin/python3 -c "import ensurepip" 2>/dev/null || missing+=(python3-venv)
 compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || missing+=(postgresql)
 
