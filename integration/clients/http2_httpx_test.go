@@ -3,7 +3,6 @@
 package clients
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -11,12 +10,20 @@ import (
 	"github.com/pushd/pushd/integration/tool"
 )
 
+// getWithHTTPX prints one response. Its arguments are the authority's file, a URL and an Accept header.
+const getWithHTTPX = `
+import ssl, sys, httpx
+authority, url, accept = sys.argv[1:]
+with httpx.Client(http2=True, verify=ssl.create_default_context(cafile=authority), timeout=120, trust_env=False) as client:
+    response = client.get(url, headers={"Accept": accept})
+    print(response.http_version, response.status_code, response.text)
+`
+
 func TestADrainLosesNoResponseInHTTPX(t *testing.T) {
 	t.Parallel()
-	python := tool.Find(t, "/usr/bin/python3")
-	err := exec.Command(python, "-c", "import httpx, h2").Run()
+	err := pythonCommand(t, "python3", "-c", "import h2, httpcore, httpx; assert int(httpcore.__version__[0]) >= 1").Run()
 	if err != nil {
-		tool.Missing(t, "python3-httpx or python3-h2 is not installed (make deps installs them)")
+		tool.Missing(t, "httpx is not installed with h2 and httpcore 1 (make deps installs them)")
 	}
 	for name, c := range map[string]struct{ query, accept, want string }{
 		"a long poll": {"&wait=55s", "application/json", `"cursor"`},
@@ -28,7 +35,7 @@ func TestADrainLosesNoResponseInHTTPX(t *testing.T) {
 			authority := harness.UseTLS(t, node)
 			node.Serve()
 			var out strings.Builder
-			client := exec.CommandContext(t.Context(), python, "testdata/httpx_drain.py", authority, node.URL("/v1/events?topic=a&after=latest"+c.query), c.accept)
+			client := pythonCommand(t, "python3", "-c", getWithHTTPX, authority, node.URL("/v1/events?topic=a&after=latest"+c.query), c.accept)
 			client.Stdout, client.Stderr = &out, &out
 			err := client.Start()
 			if err != nil {

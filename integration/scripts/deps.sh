@@ -26,7 +26,6 @@ for program in "${programs[@]}"; do
 	command -v "${program%%:*}" >/dev/null || missing+=("${program#*:}")
 done
 /usr/bin/python3 -c "import websockets" 2>/dev/null || missing+=(python3-websockets)
-/usr/bin/python3 -c "import httpx, h2" 2>/dev/null || missing+=(python3-httpx python3-h2)
 /usr/bin/python3 -c "import ensurepip" 2>/dev/null || missing+=(python3-venv)
 compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || missing+=(postgresql)
 
@@ -41,12 +40,13 @@ if [ ${#missing[@]} -gt 0 ]; then
 	"${as_root[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi
 
-# Debian has no ruff. This environment also has the oldest Python that the client supports; the tests look here first.
+# Debian has no ruff, and its httpx fails at any GOAWAY. This environment also has the oldest Python that the client
+# supports; the tests look here first.
 python_tools=$HOME/.cache/pushd/python
-if [ -x "$python_tools/bin/ruff" ]; then
+if [ -x "$python_tools/bin/ruff" ] && "$python_tools/bin/python" -c "import httpx, h2" 2>/dev/null; then
 	exit 0
 elif command -v micromamba >/dev/null; then
-	micromamba create -y -q -p "$python_tools" -c conda-forge python=3.10 ruff=0.16.9 mypy=1.20.0
+	micromamba create -y -q -p "$python_tools" -c conda-forge python=3.10 ruff=0.16.9 mypy=1.20.0 httpx=0.28.1 h2
 elif ! command -v ruff >/dev/null || ! command -v mypy >/dev/null; then
 	echo "install micromamba, or ruff and mypy, for the Python client's checks to run" >&2
 	exit 1
