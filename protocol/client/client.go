@@ -26,6 +26,8 @@ type Options struct {
 	// when the token is about to expire, is revoked or lacks a permission. It may return
 	// "" to read public topics. nil means that Token is the only one.
 	//
+	// ctx ends with the attempt that needs the token: after Timeout, for a publish. After a call that has
+	// timed out, the next gets at least 21 s, and later ones up to 10 minutes, so that a slow sign-in finishes.
 	// A call that has not returned after PingInterval + Timeout has failed, and another may
 	// begin beside it. The first token to arrive is used. A panic or a web page is a failure too.
 	GetToken func(ctx context.Context) (string, error)

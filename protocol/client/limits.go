@@ -35,8 +35,11 @@ const (
 	firstReconnect   = 500 * time.Millisecond // over which subscriptions spread their first reconnect
 	longestReconnect = 10 * time.Second       // and later ones
 
-	longestSignIn = 10 * time.Minute // after which the context of an overdue GetToken ends
-	closeGrace    = time.Second      // for a WebSocket's close frame
+	shortSignIn   = 21 * time.Second // for GetToken after a call that timed out; two that hang leave a publish time to succeed
+	signInGrowth  = 7                // multiplies that after each further one
+	longestSignIn = 10 * time.Minute // after which the context of any GetToken ends
+
+	closeGrace = time.Second // for a WebSocket's close frame
 
 	pullGrace = 200 * time.Millisecond // for a worker's last pull to return
 

@@ -113,7 +113,7 @@ func (c *Client) ask(ctx context.Context, limit time.Duration, server string, r 
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	late := ctx.Err() != nil // says nothing about the server
-	resp, _, err := c.send(httptrace.WithClientTrace(limited, trace), server, r)
+	resp, _, err := c.send(httptrace.WithClientTrace(limited, trace), limit, server, r)
 	var body []byte
 	if err == nil {
 		defer func() { _ = resp.Body.Close() }()
@@ -179,24 +179,28 @@ func (s *silentServer) Error() string   { return s.server + " did not respond in
 func (s *silentServer) Unwrap() []error { return []error{ErrUnreachable, s.err} }
 
 // send sends a request, and once more if the server asks for another token and
-// there is one.
-func (c *Client) send(ctx context.Context, server string, r request) (resp *http.Response, token string, err error) {
-	resp, token, err = c.sendOnce(ctx, server, r)
+// there is one. limit is the time for a token; a response may take longer, so ctx has no such deadline.
+func (c *Client) send(ctx context.Context, limit time.Duration, server string, r request) (resp *http.Response, token string, err error) {
+	tokenDue := time.Now().Add(limit)
+	resp, token, err = c.sendOnce(ctx, tokenDue, server, r)
 	if err != nil || resp.StatusCode != http.StatusUnauthorized || !c.tokens().drop(token) {
 		return resp, token, err
 	}
 	_ = resp.Body.Close()
-	return c.sendOnce(ctx, server, r)
+	return c.sendOnce(ctx, tokenDue, server, r)
 }
 
-func (c *Client) sendOnce(ctx context.Context, server string, r request) (resp *http.Response, token string, err error) {
+func (c *Client) sendOnce(ctx context.Context, tokenDue time.Time, server string, r request) (resp *http.Response, token string, err error) {
 	req, err := http.NewRequestWithContext(ctx, r.method, server+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, "", err
 	}
 	req.Header.Set("User-Agent", userAgent)
 	maps.Copy(req.Header, r.header)
-	if token, err = c.authorize(ctx, req.Header); err != nil {
+	fetching, cancel := context.WithDeadline(ctx, tokenDue)
+	defer cancel()
+	token, err = c.authorize(fetching, req.Header)
+	if err != nil {
 		return nil, "", err
 	}
 	if err := c.tokens().checkSendable(token); err != nil {

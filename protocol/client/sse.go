@@ -43,8 +43,9 @@ func (s *Subscription) openSSE(ctx context.Context) (source, error) {
 	running, cancelFor := context.WithCancelCause(context.WithoutCancel(ctx))
 	cancel := func() { cancelFor(nil) }
 	defer context.AfterFunc(ctx, cancel)()
-	dead := time.AfterFunc(s.client.timeout(s.failures), func() { cancelFor(context.DeadlineExceeded) }) // until the first block
-	resp, token, err := s.client.send(running, s.server, request{
+	limit := s.client.timeout(s.failures)
+	dead := time.AfterFunc(limit, func() { cancelFor(context.DeadlineExceeded) }) // until the first block
+	resp, token, err := s.client.send(running, limit, s.server, request{
 		method: http.MethodGet, path: "/v1/events?" + v.Encode(), header: http.Header{"Accept": {"text/event-stream"}},
 	})
 	if err == nil {

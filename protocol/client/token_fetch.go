@@ -22,6 +22,8 @@ type tokenRound struct {
 	over  context.Context // done once token is set
 	end   context.CancelFunc
 	token string
+
+	grace time.Duration // least time for the next call, 0 until one has timed out; guarded by tokens.mu
 }
 
 func newTokenRound() *tokenRound {
@@ -30,7 +32,7 @@ func newTokenRound() *tokenRound {
 }
 
 // fetch replaces a stale token, unless another goroutine does so first. It waits at most
-// t.patience. Its call of GetToken then continues, because a user may take minutes to sign in.
+// t.patience. Its call of GetToken may then continue, because a user may take minutes to sign in.
 func (t *tokens) fetch(ctx context.Context, stale string) (string, error) {
 	t.mu.Lock()
 	now, round := t.now, t.round
@@ -62,8 +64,19 @@ func (t *tokens) fetch(ctx context.Context, stale string) (string, error) {
 
 // start calls GetToken, and frees t.fetching when that has returned or is overdue. Nobody
 // can wait for its goroutine, because GetToken may ignore its context.
+//
+// A request that hangs looks like a slow sign-in, and the context may be its only timeout. So
+// a call has the deadline of its attempt, and gets more time only after another has timed out.
 func (t *tokens) start(ctx context.Context, round *tokenRound, failed chan<- error) context.CancelFunc {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), longestSignIn)
+	t.mu.Lock()
+	grace := round.grace
+	t.mu.Unlock()
+	limit := longestSignIn
+	if due, ok := ctx.Deadline(); ok {
+		limit = min(limit, max(time.Until(due), grace))
+	}
+	deadline := time.Now().Add(limit)
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	go func() {
 		defer cancel()
 		defer context.AfterFunc(round.over, cancel)()
@@ -80,8 +93,18 @@ func (t *tokens) start(ctx context.Context, round *tokenRound, failed chan<- err
 			}
 		}()
 		err = t.call(ctx, round)
+		if !time.Now().Before(deadline) { // a dialer can notice the deadline before ctx does
+			t.extend(round, grace)
+		}
 	}()
 	return cancel
+}
+
+// extend gives a round's later calls more time than the grace of one that has timed out.
+func (t *tokens) extend(round *tokenRound, grace time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	round.grace = min(max(round.grace, shortSignIn, signInGrowth*grace), longestSignIn)
 }
 
 // call ends a round with the result of GetToken, unless another call has ended it.
