@@ -59,6 +59,10 @@ func TestTheJavaScriptSDKKeepsOrderAndLimitsItsWaits(t *testing.T) {
 	harness.MustRunIn(t, sdkProject(t), "node", "waits.mjs")
 }
 
+func TestTheJavaScriptSDKHoldsOnlyPublishesThatCouldBeMissed(t *testing.T) {
+	harness.MustRunIn(t, sdkProject(t), "node", "barrier.mjs")
+}
+
 func TestTheJavaScriptSDKsStateTellsTheTruth(t *testing.T) {
 	harness.MustRunIn(t, sdkProject(t), "node", "truth.mjs")
 }

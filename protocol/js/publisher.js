@@ -1,4 +1,4 @@
-// Keeps each topic's publishes in call order, and behind the subscriptions that were made before them.
+// Keeps each topic's publishes in call order, and behind the earlier subscriptions that could miss them.
 //
 // A topic has one request in flight, and the calls made meanwhile form the next batch. A node stores a batch in order and
 // skips what follows a failed event, so a retry starts at that event. A request that arrives after its timeout is harmless:
@@ -6,7 +6,7 @@
 //
 // An open WebSocket replaces a request for one event. Ephemeral events are pipelined on it, because it keeps their order.
 
-import { Barrier } from "./barrier.js";
+import { Barriers } from "./barrier.js";
 import { Publication, batchItem, batchRequest } from "./publication.js";
 import { confirmSchedule } from "./schedule.js";
 import { SIGNATURES } from "./signatures.js";
@@ -20,7 +20,7 @@ import { PushdError, mayHaveActed, newID, onAbort, query, replyError, sleep } fr
  * @property {Publication} event
  * @property {(result: any, failed?: boolean) => void} settle
  * @property {number} failures of its topic's requests, since one succeeded or the call was made
- * @property {Promise<void>} [held] the subscriptions before it, until they have taken effect
+ * @property {Promise<unknown>} [held] the subscriptions before it, until they have taken effect
  * @property {boolean} [settled]
  * @property {boolean} [alone] a batch has rejected it, and only a request of its own returns the full error
  * @property {boolean} [renewed] a new token was fetched after the call
@@ -45,16 +45,16 @@ export class Publisher {
   /** @param {Client} client */
   constructor(client) {
     this.client = client;
-    this.barrier = new Barrier(client);
+    this.barriers = new Barriers(client);
   }
 
   /** @param {Publication} event @returns {Promise<Published>} */
   publish(event) {
     return this.admit(() => {
-      const open = this.tails.get(event.topic)?.queue;
-      if (open && !open.finished && open.tokens === this.client.tokens) return open.add(event, this.barrier.wait());
+      const open = this.tails.get(event.topic)?.queue, ephemeral = event.ack === "none";
+      if (open && !open.finished && open.tokens === this.client.tokens) return open.add(event, this.barriers.wait(ephemeral));
       const queue = new TopicQueue(this.client), result = queue.add(event);
-      this.inTurn([event.topic], () => queue.drain(), queue);
+      this.inTurn([event.topic], ephemeral, () => queue.drain(), queue);
       return result;
     });
   }
@@ -72,13 +72,17 @@ export class Publisher {
     const [events] = /** @type {(BatchEvent & ScheduleOptions)[][]} */ (SIGNATURES.publishBatch(args));
     const encoded = Promise.all(events.map(batchItem));
     encoded.catch(() => {}); // reported in its turn
-    const tries = events.some((event) => event.ack === "none") ? 1 : 5; // ephemeral events are not deduplicated
+    const ephemeral = events.some((event) => event.ack === "none");
+    const tries = ephemeral ? 1 : 5; // ephemeral events are not deduplicated
     const { client } = this, { tokens } = client;
-    return this.inTurn(events.map((event) => String(event.topic)), async () => {
+    return this.inTurn(events.map((event) => String(event.topic)), ephemeral, async () => {
       const items = await encoded, { token } = tokens;
       const send = async (/** @type {string[]} */ list) => {
         const [path, init] = batchRequest(list);
-        const attempt = (/** @type {number} */ number) => this.barrier.beforeAttempt(tokens).then(() => client.attempt(path, init, number, tokens));
+        const attempt = async (/** @type {number} */ number) => {
+          await this.barriers.beforeAttempt(ephemeral, tokens);
+          return client.attempt(path, init, number, tokens);
+        };
         return (await client.retry(attempt, init, tries, tokens)).results;
       };
       const results = await send(items), denied = [...items.keys()].filter((i) => results[i]?.error?.code === "forbidden");
@@ -103,7 +107,7 @@ export class Publisher {
       if (status !== 204) throw new PushdError("unreachable", "the response is not from pushd; check the proxy");
       return true;
     };
-    return this.inTurn([topic], () => client.retry(send, init, tries, tokens)).catch((err) => {
+    return this.inTurn([topic], false, () => client.retry(send, init, tries, tokens)).catch((err) => {
       if (err?.code === "no_such_schedule") return false;
       throw err;
     });
@@ -122,12 +126,12 @@ export class Publisher {
   }
 
   /**
-   * Runs work after the earlier subscriptions and the earlier publishes to these topics, and before later publishes.
-   * @template T @param {string[]} topics @param {() => Promise<T>} work @param {TopicQueue} [queue] @returns {Promise<T>}
+   * Runs work after the earlier subscriptions that could miss it and the earlier publishes to these topics, and before later publishes.
+   * @template T @param {string[]} topics @param {boolean} ephemeral @param {() => Promise<T>} work @param {TopicQueue} [queue] @returns {Promise<T>}
    */
-  inTurn(topics, work, queue) {
+  inTurn(topics, ephemeral, work, queue) {
     const start = () => {
-      const result = Promise.all([this.barrier.wait(), ...topics.map((topic) => this.tails.get(topic)?.done)]).then(work);
+      const result = Promise.all([this.barriers.wait(ephemeral), ...topics.map((topic) => this.tails.get(topic)?.done)]).then(work);
       const release = () => { for (const topic of topics) if (this.tails.get(topic) === tail) this.tails.delete(topic); };
       const tail = { done: result.then(release, release), queue };
       for (const topic of topics) this.tails.set(topic, tail);
@@ -154,7 +158,7 @@ export class TopicQueue {
     this.tokens = client.tokens;
   }
 
-  /** @param {Publication} event @param {Promise<void>} [held] @returns {Promise<Published>} */
+  /** @param {Publication} event @param {Promise<unknown>} [held] @returns {Promise<Published>} */
   add(event, held) {
     return new Promise((resolve, reject) => {
       const { signal } = event, abort = () => call.settle(signal?.reason, true), detach = onAbort(signal, abort);
@@ -250,8 +254,8 @@ export class TopicQueue {
   /** Makes one attempt, and throws its first failure. @param {Pending[]} calls @param {string[]} items */
   async send(calls, items) {
     const [{ event, failures }] = calls, single = calls.length === 1;
-    const { client } = this, { barrier } = client.publisher;
-    if (barrier.tokenless.size) await barrier.beforeAttempt(this.tokens);
+    const { client } = this, held = client.publisher.barriers.beforeAttempt(event.ack === "none", this.tokens);
+    if (held) await held;
     const socket = single && this.socketFor(calls[0]);
     const response = await (socket ? socket.publish(event) :
       client.attempt(...single ? await event.request(client) : batchRequest(items, event.ack), failures + 1, this.tokens));

@@ -280,14 +280,14 @@ export class Client {
   }
 
   /**
-   * Subscribes to topics and patterns until close(). Later publishes wait for it, up to timeoutMs. T is the type of the payloads, which is not checked.
+   * Subscribes to topics and patterns until close(). Later publishes that it could miss wait for it. T is the type of the payloads, which is not checked.
    * @template [T=any] @param {string|string[]} topics @param {SubscribeOptions<T>} [options] @returns {Subscription<T>}
    */
   subscribe(topics, options) {
     this.checkURL();
     const sub = new Subscription(this, topics, options, ...[...arguments].slice(2));
     this.subscriptions.add(sub);
-    this.publisher.barrier.add(sub.starting.signal);
+    this.publisher.barriers.add(sub);
     return sub;
   }
 
@@ -323,7 +323,7 @@ export class Client {
   close() {
     this.tokens.close();
     this.tokens = new Tokens(this, this.getToken ? "" : this.token);
-    this.publisher.barrier.release();
+    this.publisher.barriers.release();
     for (const sub of this.subscriptions) sub.close();
   }
 

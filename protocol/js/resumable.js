@@ -170,7 +170,6 @@ class StoredStream {
     });
     // A silent source publishes nothing, so only a subscription notices a stop. End events pass every filter.
     const watcher = this.client.subscribe(this.topic, { after: cursor, types: "start", onGap() {}, onEvent: ({ end }) => end && halt.abort(stop) });
-    watcher.started?.(); // it has a cursor, so no chunk needs to wait for it
     const copied = new AbortController();
     this.sendHeartbeats(copied.signal);
     await this.copy(source, halt).catch((err) => halt.abort(err));
@@ -241,7 +240,6 @@ class StoredStream {
       `pushctl policies set '${topic.replace(/[^.]*$/, "**")}' --max-events unlimited`, 410);
     let failure = new PushdError("closed", `the client was closed while it read the stream ${topic}`, 400), offset = 0;
     const subscription = this.client.subscribe(topic, { after: "earliest", onGap: () => fail(expired) });
-    subscription.started?.(); // it misses no chunk, so the writers of other streams need not wait for it
     const fail = (/** @type {PushdError} */ err) => { failure = err; subscription.close(); };
     const watch = () => silenceMs < Infinity && startTimer(() => fail(new PushdError("stream_stalled", `the stream ${topic} was silent for ${silenceMs} ms; its writer may have crashed`, 504)), silenceMs);
     let timer = watch();

@@ -284,6 +284,9 @@ export class Subscription {
         forgetStalls(client);
         err = blameToken(reason);
       }
+    } else if ((err?.stalled || err?.timedOut) && client.publisher.barriers.awaits(this)) {
+      // Publishes do not wait for a timeout on every node, so a poll takes a position now.
+      await readPage(this).catch(() => {}); // the next connection reports a lasting failure
     }
     if (this.closed) return;
     if (this.proven && err?.fromProxy) err.transient = true; // a router without a backend may return any status

@@ -18,6 +18,8 @@ export class PushdError extends Error {
   transient = false; // temporary whatever the status
   /** @internal */
   stalled = false; // a WebSocket has timed out
+  /** @internal */
+  timedOut = false; // an HTTP request has
 
   /** @param {string} code @param {string} message */
   constructor(code, message, status = 0, retryAfterMs = 0) {
@@ -73,6 +75,9 @@ export function runLogged(run) { (async () => run())().catch((err) => console.er
 /** setTimeout for a delay that an application has chosen, which may be Infinity. @param {() => void} run @param {number} ms @returns {any} */
 export function startTimer(run, ms) { return setTimeout(run, Math.min(ms, LONGEST_TIMER_MS)); }
 
+/** The reason with which a TimeLimit aborts a request that takes too long. */
+class RequestTimeout extends Error {}
+
 /** Aborts a request that takes too long, or that is no longer wanted. */
 export class TimeLimit {
   /** @param {number} ms @param {AbortSignal?} [wanted] */
@@ -90,7 +95,7 @@ export class TimeLimit {
   set(ms = this.ms) {
     this.ms = ms;
     this.clear();
-    this.timer = startTimer(() => this.aborter.abort(new Error(`timed out after ${Math.round(ms)} ms`)), ms);
+    this.timer = startTimer(() => this.aborter.abort(new RequestTimeout(`timed out after ${Math.round(ms)} ms`)), ms);
   }
 
   clear() { clearTimeout(this.timer); }
@@ -194,7 +199,9 @@ export function asPushdError(err, base) {
   if (err instanceof PushdError) return err;
   const page = globalThis.location?.origin ?? base; // browsers don't say which of the two it is
   const refused = err instanceof TypeError && !base.startsWith(page) ? `, or does not allow pages of ${page}` : "";
-  return new PushdError("unreachable", `${base} is unreachable${refused}: ${err?.cause?.message ?? err?.message}`);
+  const failure = new PushdError("unreachable", `${base} is unreachable${refused}: ${err?.cause?.message ?? err?.message}`);
+  failure.timedOut = err instanceof RequestTimeout;
+  return failure;
 }
 
 /** @param {{code: string, message?: string, detail?: string, status?: number, retry_after_ms?: number}} error a reply's error, or a problem */

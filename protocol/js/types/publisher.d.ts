@@ -1,4 +1,4 @@
-import { Barrier } from "./barrier.js";
+import { Barriers } from "./barrier.js";
 import { Publication } from "./publication.js";
 import type { Client, Published, PublishOptions, Scheduled } from "./pushd.js";
 import type { Socket } from "./socket.js";
@@ -12,7 +12,7 @@ export type Pending = {
     /**
      * the subscriptions before it, until they have taken effect
      */
-    held?: Promise<void>;
+    held?: Promise<unknown>;
     settled?: boolean;
     /**
      * a batch has rejected it, and only a request of its own returns the full error
@@ -41,7 +41,7 @@ export type BatchFailure = {
 /** The queues of one client. */
 export declare class Publisher {
     client: Client;
-    barrier: Barrier;
+    barriers: Barriers;
     /** @type {Map<string, {done: Promise<unknown>, queue?: TopicQueue}>} the last work of each busy topic */
     tails: Map<string, {
         done: Promise<unknown>;
@@ -64,10 +64,10 @@ export declare class Publisher {
     /** Starts a call unless too many are pending. @template T @param {() => Promise<T>} start @returns {Promise<T>} */
     admit<T>(start: () => Promise<T>): Promise<T>;
     /**
-     * Runs work after the earlier subscriptions and the earlier publishes to these topics, and before later publishes.
-     * @template T @param {string[]} topics @param {() => Promise<T>} work @param {TopicQueue} [queue] @returns {Promise<T>}
+     * Runs work after the earlier subscriptions that could miss it and the earlier publishes to these topics, and before later publishes.
+     * @template T @param {string[]} topics @param {boolean} ephemeral @param {() => Promise<T>} work @param {TopicQueue} [queue] @returns {Promise<T>}
      */
-    inTurn<T>(topics: string[], work: () => Promise<T>, queue?: TopicQueue): Promise<T>;
+    inTurn<T>(topics: string[], ephemeral: boolean, work: () => Promise<T>, queue?: TopicQueue): Promise<T>;
 }
 /** Consecutive publishes to one topic. */
 export declare class TopicQueue {
@@ -83,8 +83,8 @@ export declare class TopicQueue {
     flush: (() => void) | undefined;
     /** @param {Client} client */
     constructor(client: Client);
-    /** @param {Publication} event @param {Promise<void>} [held] @returns {Promise<Published>} */
-    add(event: Publication, held?: Promise<void>): Promise<Published>;
+    /** @param {Publication} event @param {Promise<unknown>} [held] @returns {Promise<Published>} */
+    add(event: Publication, held?: Promise<unknown>): Promise<Published>;
     drain(): Promise<void>;
     /** The WebSocket for a call's first attempt, if one can replace the request. @param {Pending} call */
     socketFor({ event, failures, alone, held }: Pending): Socket | undefined;

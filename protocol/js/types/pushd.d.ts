@@ -532,7 +532,7 @@ export declare class Client {
         signal?: AbortSignal;
     }): Promise<Presence>;
     /**
-     * Subscribes to topics and patterns until close(). Later publishes wait for it, up to timeoutMs. T is the type of the payloads, which is not checked.
+     * Subscribes to topics and patterns until close(). Later publishes that it could miss wait for it. T is the type of the payloads, which is not checked.
      * @template [T=any] @param {string|string[]} topics @param {SubscribeOptions<T>} [options] @returns {Subscription<T>}
      */
     subscribe<T = any>(topics: string | string[], options?: SubscribeOptions<T>): Subscription<T>;

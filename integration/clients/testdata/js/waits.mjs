@@ -1,34 +1,10 @@
 // What the client waits for, and for how long: earlier subscriptions, tokens and callbacks. The network and the clock are fakes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Client } from "@pushd/client";
 import { LiveState } from "@pushd/client/live-state";
-import { ModelNetwork } from "./model-network.mjs";
+import { TRANSPORTS, never, outcome, start } from "./model-client.mjs";
 import { newToken } from "./model-node.mjs";
-import { delay, virtualTime } from "./virtual-time.mjs";
-
-const TRANSPORTS = ["ws", "sse", "longpoll", "poll"];
-const never = () => new Promise(() => {});
-
-/** @param {import("node:test").TestContext} t @param {import("@pushd/client").ClientOptions} [options] */
-function start(t, options) {
-  const pass = virtualTime(t), network = new ModelNetwork(), { WebSocket, node } = network;
-  globalThis.fetch = network.fetch; // the option would keep publishes off WebSockets
-  const client = new Client({ url: "http://node", WebSocket, getToken: () => newToken(), ...options });
-  /** Subscribes, and logs the data of events and the codes of errors. */
-  const watch = (topic, more) => {
-    const log = [];
-    return Object.assign(client.subscribe(topic, { onEvent: ({ data }) => log.push(data), onError: ({ code }) => log.push(code), ...more }), { log });
-  };
-  return { client, network, node, pass, watch };
-}
-
-/** The result or error of a call, once it has one. @param {Promise<any>} call @returns {{result?: any, error?: any}} */
-function outcome(call) {
-  const seen = {};
-  call.then((result) => { seen.result = result ?? true; }, (error) => { seen.error = error; });
-  return seen;
-}
+import { delay } from "./virtual-time.mjs";
 
 for (const via of TRANSPORTS) {
   test(`${via}: each of 150 subscriptions gets the publish after it, also to a busy topic`, async (t) => {
