@@ -75,7 +75,7 @@ func (w *worker) passToNetHTTP(c *loop.Conn, prefix []byte) {
 // serveHTTP2 passes a connection to net/http. If the queue is full, the connection is
 // closed, because a loop must not wait.
 func (s *Server) serveHTTP2(c net.Conn) {
-	s.loops.Memory.Add(http2ConnBytes)
+	s.loops.Memory.AddConnection(http2ConnBytes)
 	if !s.http2Conns.Give(c) {
 		_ = c.Close()
 		s.httpState(c, http.StateClosed)
@@ -88,7 +88,7 @@ func (s *Server) httpState(c net.Conn, state http.ConnState) {
 		return
 	}
 	if from, ok := s.http2Clients.LoadAndDelete(c); ok {
-		s.loops.Memory.Add(-http2ConnBytes)
+		s.loops.Memory.AddConnection(-http2ConnBytes)
 		s.limiter.Release(from.(*limits.Client))
 	}
 }

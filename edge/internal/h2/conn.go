@@ -24,7 +24,7 @@ type conn struct {
 	resetIDs []uint32  // the last streams that the node has reset
 	forgotID uint32    // the highest one that has left that list
 	live     int32     // streams that are open, or still have a connection or a job
-	jobs     int32     // of those
+	getJobs  int32     // the jobs of those that are GET or HEAD requests
 	lastID   uint32    // the highest stream that the client has opened
 	servedID uint32    // the highest one that the node has accepted
 
@@ -34,6 +34,7 @@ type conn struct {
 
 	written    int32         // bytes of DATA since progressAt
 	progressAt time.Duration // the uptime at which a turn's worth of them was last complete
+	receivedAt time.Duration // the uptime at which a part of a request's body last arrived
 
 	credit  credit
 	work    int32         // since the last yield; see workPerTurn

@@ -159,7 +159,7 @@ func (c *conn) release() {
 	for len(c.streams) > 0 {
 		c.streams[len(c.streams)-1].end()
 	}
-	c.server.memory.Add(-connBytes)
+	c.server.memory.AddConnection(-connBytes)
 	if c.holds {
 		c.server.options.Loop.Unhold()
 	}

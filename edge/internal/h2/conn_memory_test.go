@@ -23,7 +23,7 @@ func (s *site) runHandlers() {
 	}
 }
 
-// accepted adds the frames of one stream after another, up to most, and returns how many the node did not refuse.
+// accepted adds the frames of one stream after another, up to most, and returns how many the node did not reset.
 func (c *client) accepted(most int, add func(id uint32)) int {
 	for i := range most {
 		id := uint32(2*i + 1)
@@ -31,7 +31,7 @@ func (c *client) accepted(most int, add func(id uint32)) int {
 		c.socket.Input += c.Take()
 		c.site.Turn()
 		c.site.Turn()
-		if slices.Contains(c.written(), fmt.Sprint(id, " RST_STREAM REFUSED_STREAM")) {
+		if slices.ContainsFunc(c.written(), func(frame string) bool { return strings.Contains(frame, "RST_STREAM") }) {
 			return i
 		}
 	}
@@ -52,6 +52,7 @@ func TestUnderPressureOnlyWhatWaitsForTheClientCounts(t *testing.T) {
 		"running handlers": {(*site).runHandlers, func(c *client, id uint32) { c.Post(id, "/").Data(id, true, "x") }, maxStreams, maxStreams},
 		"unread files":     {func(s *site) { s.serve = func(k *call) { k.conn.SendShared([]byte(head), file) } }, get, maxStreams, maxStreams},
 		"unread responses": {func(s *site) { s.serve = func(k *call) { k.send(head + body) } }, get, 10, 15},
+		"slow uploads":     {(*site).runHandlers, func(c *client, id uint32) { c.Post(id, "/").Data(id, false, "x") }, maxStreams, maxStreams},
 		"missing bodies":   {(*site).runHandlers, func(c *client, id uint32) { c.Post(id, "/") }, 25, 30},
 	} {
 		for _, percent := range []int{76, 101} {
@@ -68,29 +69,75 @@ func TestUnderPressureOnlyWhatWaitsForTheClientCounts(t *testing.T) {
 	}
 }
 
-func TestSlowUploadsRefuseNoWholeRequestOnTheirConnection(t *testing.T) {
+func TestMissingBodiesRefuseOnlyAnotherUpload(t *testing.T) {
 	s := newSite(t)
 	c := s.dial()
 	s.runHandlers()
 	c.accepted(100, func(id uint32) { c.Post(id, "/") })
 	s.fill(101)
 	before := len(s.calls)
-	c.socket.Input += c.Get(301, "/").Post(303, "/").Data(303, true, "whole").Post(305, "/").Take()
-	s.Turn()
-	if got := c.written(); len(s.calls) != before+2 || !slices.Equal(got, []string{"305 RST_STREAM REFUSED_STREAM"}) {
+	for _, request := range []func(){func() { c.Post(301, "/") }, func() { c.Get(303, "/") }, func() { c.Post(305, "/").Data(305, true, "whole") }} {
+		request()
+		c.socket.Input += c.Take()
+		s.Turn()
+	}
+	if got := c.written(); len(s.calls) != before+2 || !slices.Equal(got, []string{"301 RST_STREAM REFUSED_STREAM"}) {
 		t.Errorf("got %d requests and the frames %q, want only the unfinished request refused", len(s.calls)-before, got)
 	}
 }
 
-func TestAnOverdrawnNodeLimitsHandlersButNotSubscribers(t *testing.T) {
+func TestAFanOutThatFillsAProxysWindowEndsNoStream(t *testing.T) {
 	s := newSite(t)
-	subscribers, handlers := s.dial(), s.dial()
-	s.fill(126)
-	if got := subscribers.accepted(maxStreams, func(id uint32) { subscribers.Get(id, "/") }); got != maxStreams {
-		t.Errorf("got %d subscribers accepted, want %d", got, maxStreams)
+	c := s.dial()
+	subscribers := c.open(200)
+	s.fill(101)
+	for _, k := range subscribers {
+		k.send(streamHead + strings.Repeat("x", 10<<10))
 	}
-	s.runHandlers()
-	if got := handlers.accepted(maxStreams, func(id uint32) { handlers.Get(id, "/") }); got != 5 {
-		t.Errorf("got %d handlers started, want 5", got)
+	c.Get(999, "/")
+	c.flush()
+	if len(s.calls) != len(subscribers)+1 || slices.ContainsFunc(subscribers, func(k *call) bool { return k.released }) {
+		t.Errorf("got %d requests or an ended stream, want every subscriber and one more request", len(s.calls))
+	}
+}
+
+func TestStalledUsersOfAProxyLeaveItsOtherRequestsAlone(t *testing.T) {
+	s := newSite(t)
+	c := s.dial(edgetest.InitialWindow(0))
+	for _, k := range c.open(4) {
+		k.send(streamHead + strings.Repeat("x", 200<<10))
+	}
+	c.exchange()
+	s.fill(77)
+	s.serve = func(k *call) { k.send(emptyHead) }
+	c.Get(99, "/")
+	c.want("99 HEADERS 200 end")
+}
+
+func TestOnlyAnOverdraftByRequestsLimitsAClientThatMakesProgress(t *testing.T) {
+	for name, k := range map[string]struct {
+		serve   func(*site)
+		request func(*client, uint32)
+		want    int // accepted requests while the node is overdrawn
+	}{
+		"subscribers":  {func(*site) {}, func(c *client, id uint32) { c.Get(id, "/") }, maxStreams},
+		"pulls":        {(*site).runHandlers, func(c *client, id uint32) { c.Post(id, "/").Data(id, true, "x") }, maxStreams},
+		"lists":        {(*site).runHandlers, func(c *client, id uint32) { c.Get(id, "/") }, 5},
+		"slow uploads": {(*site).runHandlers, func(c *client, id uint32) { c.Post(id, "/").Data(id, false, "x") }, 4},
+	} {
+		for _, byConnections := range []bool{false, true} {
+			s := newSite(t)
+			c, want := s.dial(), k.want
+			if byConnections {
+				s.server.memory.AddConnection(2 * edgetest.MemoryBytes)
+				want = maxStreams
+			} else {
+				s.fill(126)
+			}
+			k.serve(s)
+			if got := c.accepted(maxStreams, func(id uint32) { k.request(c, id) }); got != want {
+				t.Errorf("%s, with idle connections = %t: got %d requests accepted, want %d", name, byConnections, got, want)
+			}
+		}
 	}
 }

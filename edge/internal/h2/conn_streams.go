@@ -17,7 +17,7 @@ func (c *conn) open(h *head) error {
 	switch {
 	case h.dependency == id:
 		return streamError(id, http2.ErrCodeProtocol)
-	case c.ending >= refusing, c.isFull(), c.rejects(false):
+	case c.ending >= refusing, c.isFull():
 		c.reset(id, http2.ErrCodeRefusedStream)
 		return c.spend(1) // no fault of the client, which may not have the node's settings yet
 	}

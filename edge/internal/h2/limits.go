@@ -71,6 +71,7 @@ const (
 	jobBytes       = 8 << 10  // a goroutine that works for a stream
 	firstReadBytes = 32 << 10 // the most that a handler allocates before a body arrives
 
-	// A connection whose streams hold more for its client opens no others while the node sheds load.
-	sheddingBytes = 256 << 10
+	// While the node sheds load, so much of each kind may wait for a client that has made no progress within that time.
+	sheddingBytes  = 256 << 10
+	progressWithin = 2 * time.Second
 )

@@ -61,10 +61,11 @@ func NewServer(o Options) *Server {
 func (s *Server) Serve(raw *loop.Conn) {
 	c := &conn{
 		server: s, raw: raw, decoder: hpack.NewDecoder(headerTableBytes, s.parser.emit),
-		since: s.now(), progressAt: -netpoll.CloseTimeout, credit: newCredit(s.now()), inflow: inflow{room: connWindow},
+		since: s.now(), progressAt: -netpoll.CloseTimeout, receivedAt: -progressWithin,
+		credit: newCredit(s.now()), inflow: inflow{room: connWindow},
 		window: defaultWindow, initialWindow: defaultWindow,
 	}
-	s.memory.Add(connBytes)
+	s.memory.AddConnection(connBytes)
 	raw.SetHandler(c)
 	c.rearm()
 	_ = c.frames().WriteSettings(

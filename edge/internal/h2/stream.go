@@ -28,7 +28,7 @@ type stream struct {
 
 	wantsRead, wantsWrite bool
 	notified              bool // the loop is going to call Ready
-	isHead                bool
+	isHead, isGet         bool // isGet: or HEAD
 	oversized             bool // its head was too large, so its response earns no credit
 	responding, responded bool // the final headers are sent; END_STREAM is sent
 	ended                 bool // it is closed, in the sense of RFC 9113 §5.1
@@ -39,6 +39,7 @@ func newStream(c *conn, h *head, r *http.Request, length int64) *stream {
 	s := &stream{conn: c, id: h.StreamID, opened: c.server.now(), window: c.initialWindow, wantsRead: true, oversized: h.tooLarge()}
 	s.isHead = slices.ContainsFunc(h.fields, func(f hpack.HeaderField) bool { return f.Name == ":method" && f.Value == http.MethodHead })
 	if r != nil {
+		s.isGet = s.isHead || r.Method == http.MethodGet
 		s.request = int32(h.bytes) + int32(min(max(r.ContentLength, 0), firstReadBytes))
 	}
 	if !h.endsStream() {
@@ -49,11 +50,10 @@ func newStream(c *conn, h *head, r *http.Request, length int64) *stream {
 	return s
 }
 
-// start passes the request to the router. Memory is checked again, because the requests before it may have taken much,
-// and because a small body has usually arrived by now.
+// start passes the request to the router. Memory is checked only now, when a small body has usually arrived.
 func (s *stream) start(r *http.Request, refusal error) {
 	c, o := s.conn, &s.conn.server.options
-	if c.live > 1 && c.rejects(!s.requestEnded()) {
+	if s.lacksMemory() {
 		c.reset(s.id, http2.ErrCodeRefusedStream)
 		c.spendGently(1)
 		return
@@ -116,7 +116,9 @@ func (s *stream) AwaitsTurn(d time.Duration) bool {
 // AddJobs implements [loop.Stream].
 func (s *stream) AddJobs(n int) {
 	s.jobs += int32(n)
-	s.conn.jobs += int32(n)
+	if s.isGet {
+		s.conn.getJobs += int32(n)
+	}
 	s.recharge()
 }
 

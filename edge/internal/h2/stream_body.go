@@ -65,6 +65,7 @@ func (s *stream) receiveData(f *http2.DataFrame) error {
 	}
 	s.refund(int(f.Length) - len(data))
 	if len(data) > 0 {
+		s.conn.receivedAt = s.conn.server.now()
 		b.unread.Write(data)
 		s.recharge()
 		s.limitUnread()
@@ -91,7 +92,7 @@ func (s *stream) receiveTrailers(h *head) error {
 // limitUnread rejects a body that the node has no memory for.
 func (s *stream) limitUnread() {
 	m := s.conn.server.memory
-	if p := m.Pressure(); p >= loop.Tight && s.body.unread.Len() > loop.Allowance || p == loop.Full && s.conn.rejects(!s.requestEnded()) {
+	if m.Pressure() >= loop.Tight && s.body.unread.Len() > loop.Allowance || !s.requestEnded() && s.conn.hasTooMuchUnfinished() {
 		s.reject(m.Reject("this request body"))
 	}
 	s.poolUnread()

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/net/http2"
 
-	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/netpoll"
 )
 
@@ -48,7 +47,7 @@ func (s *stream) writable() bool {
 
 // wait returns the error of a write that cannot continue now.
 func (s *stream) wait() error {
-	if !s.wantsWrite && s.conn.server.memory.Pressure() == loop.Full && s.conn.rejects(false) {
+	if !s.wantsWrite && s.conn.hasTooMuchUnsent() {
 		return errNoMemory
 	}
 	s.notify() // it may only have used up its turn

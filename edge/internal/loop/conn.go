@@ -172,7 +172,8 @@ func (c *Conn) forget() {
 	c.keepRest(nil)
 	c.dropBacklog()
 	c.Receiving(0, 0)
-	c.Memory().Add(-int(c.cost) - int(c.retained))
+	c.Memory().AddConnection(-int(c.cost))
+	c.Memory().Add(-int(c.retained))
 	c.Client = nil
 	l.freeConn(c)
 	c.SetHandler(nil)

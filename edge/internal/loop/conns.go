@@ -52,7 +52,7 @@ func (l *Loop) EachConn(f func(*Conn)) {
 func (l *Loop) Accept(in netpoll.Incoming) *Conn {
 	c := l.newConn()
 	c.cost = baseCost(in)
-	c.Memory().Add(int(c.cost))
+	c.Memory().AddConnection(int(c.cost))
 	from, _ := in.Client.(*limits.Client)
 	fd, err := l.poll.Add(in, c.id.key())
 	if err != nil {

@@ -31,6 +31,7 @@ type Memory struct {
 	configured int64 // bytes; 0: half of the Go runtime's memory limit
 	limit      atomic.Int64
 	used       atomic.Int64
+	conns      atomic.Int64 // the part of used that AddConnection has charged
 	responses  atomic.Int64 // the part of used that GrowResponse has charged
 	reached    atomic.Uint64
 
@@ -45,6 +46,14 @@ func (m *Memory) Include(gauge func() int64) { m.gauge.Store(&gauge) }
 // Add charges n bytes, or refunds them if n is negative.
 func (m *Memory) Add(n int) {
 	if n != 0 {
+		m.used.Add(int64(n))
+	}
+}
+
+// AddConnection is Add for what an idle connection takes.
+func (m *Memory) AddConnection(n int) {
+	if n != 0 {
+		m.conns.Add(int64(n))
 		m.used.Add(int64(n))
 	}
 }
@@ -64,10 +73,11 @@ func (m *Memory) Pressure() Pressure {
 	return Full
 }
 
-// Overdrawn reports whether the work that a [Full] node still accepts has taken it far beyond the limit.
+// Overdrawn reports whether the work that a [Full] node still accepts has taken it far beyond the limit. Connections do
+// not count, because no refusal of a request would free them.
 func (m *Memory) Overdrawn() bool {
 	limit := m.limit.Load()
-	return limit > 0 && m.used.Load() > limit+limit/overdraftShare
+	return limit > 0 && m.used.Load()-m.conns.Load() > limit+limit/overdraftShare
 }
 
 // Usage returns the bytes in use and the limit, which is 0 if there is none.
