@@ -59,7 +59,7 @@ func (s *Subscription) readPage(ctx context.Context, wait time.Duration) (b batc
 	if wait > 0 {
 		v.Set("wait", wait.String())
 	}
-	body, err := s.client.ask(ctx, s.client.timeout(s.failures)+wait, s.client.Server(), request{method: http.MethodGet, path: "/v1/events?" + v.Encode()})
+	body, err := s.client.ask(ctx, s.client.timeout(s.failures)+wait, s.client.Server(), request{method: http.MethodGet, path: "/v1/events?" + v.Encode(), subscribes: true})
 	if err != nil {
 		return b, err
 	}

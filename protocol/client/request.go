@@ -30,6 +30,7 @@ type request struct {
 	body         []byte
 	once         bool          // no two servers may act on it
 	wait         time.Duration // how long a server may hold back its response
+	subscribes   bool          // its token may take as long as a sign-in, whatever the attempt's limit
 }
 
 // retry sends a request until a server takes it or refuses it for good, or ctx
@@ -181,6 +182,9 @@ func (s *silentServer) Unwrap() []error { return []error{ErrUnreachable, s.err} 
 // send sends a request, and once more if the server asks for another token and
 // there is one. limit is the time for a token; a response may take longer, so ctx has no such deadline.
 func (c *Client) send(ctx context.Context, limit time.Duration, server string, r request) (resp *http.Response, token string, err error) {
+	if r.subscribes {
+		limit = longestSignIn
+	}
 	tokenDue := time.Now().Add(limit)
 	resp, token, err = c.sendOnce(ctx, tokenDue, server, r)
 	if err != nil || resp.StatusCode != http.StatusUnauthorized || !c.tokens().drop(token) {

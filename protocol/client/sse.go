@@ -46,7 +46,8 @@ func (s *Subscription) openSSE(ctx context.Context) (source, error) {
 	limit := s.client.timeout(s.failures)
 	dead := time.AfterFunc(limit, func() { cancelFor(context.DeadlineExceeded) }) // until the first block
 	resp, token, err := s.client.send(running, limit, s.server, request{
-		method: http.MethodGet, path: "/v1/events?" + v.Encode(), header: http.Header{"Accept": {"text/event-stream"}},
+		subscribes: true,
+		method:     http.MethodGet, path: "/v1/events?" + v.Encode(), header: http.Header{"Accept": {"text/event-stream"}},
 	})
 	if err == nil {
 		err = streamError(resp)

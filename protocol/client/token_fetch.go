@@ -23,7 +23,7 @@ type tokenRound struct {
 	end   context.CancelFunc
 	token string
 
-	grace time.Duration // least time for the next call, 0 until one has timed out; guarded by tokens.mu
+	grace time.Duration // least time for the next call; guarded by tokens.mu
 }
 
 func newTokenRound() *tokenRound {
@@ -112,6 +112,7 @@ func (t *tokens) call(ctx context.Context, round *tokenRound) error {
 	if round.over.Err() != nil {
 		return nil
 	}
+	began := time.Now()
 	fresh, err := t.get(ctx)
 	if err != nil {
 		return err
@@ -128,6 +129,7 @@ func (t *tokens) call(ctx context.Context, round *tokenRound) error {
 		return fmt.Errorf("the client was %w, and the new token is another user's", ErrClosed)
 	}
 	t.now, t.last, t.round, round.token = fresh, &fresh, newTokenRound(), fresh
+	t.round.grace = min(2*time.Since(began), shortSignIn) // so that a slow token service is not interrupted at each refresh
 	round.end()
 	return nil
 }

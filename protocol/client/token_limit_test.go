@@ -73,23 +73,46 @@ func TestAPublishOutlivesHungTokenRequestsAndSlowSignIns(t *testing.T) {
 	}
 }
 
-func TestAHungTokenRequestEndsWithTheAttemptThatMadeIt(t *testing.T) {
-	subscribeBy := func(transport Transport) func(context.Context, *Client) error {
-		return func(ctx context.Context, c *Client) error {
-			s, err := c.Subscribe(ctx, SubscribeOptions{Topics: []string{"a"}, Transport: transport})
-			if err == nil {
-				s.Close()
+func TestASignInOutlastsTheAttemptsOfASubscription(t *testing.T) {
+	for _, transport := range []Transport{SSE, LongPoll, ShortPoll} {
+		synctest.Test(t, func(t *testing.T) {
+			const signIn = 8 * time.Second
+			c := inBubble(t, Options{GetToken: tokenCache(lasts(signIn))}, takesGood(t))
+			took := untilSuccess(func() error {
+				s, err := c.Subscribe(t.Context(), SubscribeOptions{Topics: []string{"a"}, Transport: transport})
+				if err == nil {
+					s.Close()
+				}
+				return err
+			})
+			if took > signIn+time.Second {
+				t.Errorf("transport %v: got a subscription after %s, want it after one sign-in", transport, took)
 			}
+		})
+	}
+}
+
+func TestASlowTokenServiceIsInterruptedOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const delay = 4 * time.Second
+		c := inBubble(t, Options{GetToken: tokenCache(lasts(delay))}, takesGood(t))
+		publish := func() error {
+			_, err := c.Publish(t.Context(), "a", nil)
 			return err
 		}
-	}
+		untilSuccess(publish)
+		c.tokens().drop("good")
+		if took := untilSuccess(publish); took > delay+time.Second {
+			t.Errorf("got a publish after %s, want it after one call of GetToken", took)
+		}
+	})
+}
+
+func TestAHungTokenRequestEndsWithTheAttemptThatMadeIt(t *testing.T) {
 	for name, test := range map[string]struct {
 		call func(context.Context, *Client) error
 		want time.Duration
 	}{
-		"SSE":        {subscribeBy(SSE), defaultTimeout},
-		"long poll":  {subscribeBy(LongPoll), defaultTimeout},
-		"short poll": {subscribeBy(ShortPoll), defaultTimeout},
 		"a pull that may wait for longer than GetToken is waited for": {func(ctx context.Context, c *Client) error {
 			_, err := c.retry(ctx, request{method: "POST", path: "/", wait: 30 * time.Second})
 			return err
