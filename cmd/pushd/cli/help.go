@@ -86,14 +86,18 @@ func wrapWords(prefix, text string, width int) (lines []string) {
 
 func columns(text string) int { return utf8.RuneCountInString(text) }
 
+// sharedFlagNames lists the flags that all clients of a server have.
+var sharedFlagNames = sync.OnceValue(func() []string { return flagNames([]*cli.Command{{Flags: clientFlags()}}) })
+
 // ownFlagsFirst moves the flags that all clients of a server have behind a command's own.
 func ownFlagsFirst(flags []cli.Flag) []cli.Flag {
-	shared := flagNames([]*cli.Command{{Flags: clientFlags()}})
-	rank := func(f cli.Flag) int {
-		if slices.Contains(shared, dashed(f.Names()[0])) {
-			return 1
+	var own, shared []cli.Flag
+	for _, f := range flags {
+		if slices.Contains(sharedFlagNames(), dashed(f.Names()[0])) {
+			shared = append(shared, f)
+		} else {
+			own = append(own, f)
 		}
-		return 0
 	}
-	return slices.SortedStableFunc(slices.Values(flags), func(a, b cli.Flag) int { return rank(a) - rank(b) })
+	return append(own, shared...)
 }
