@@ -131,7 +131,8 @@ func readCertificates(file string) (*tls.Config, error) {
 
 // hoist puts flags behind their command and before its arguments, since the
 // flag parser takes whatever stands behind an argument for data. "--" ends the
-// flags, and "-" is an argument.
+// flags, and "-" is an argument. A request for a command's help replaces its
+// other flags and its arguments, which the library would take for help topics.
 func hoist(app *cli.App, args []string) []string {
 	if len(args) < 2 {
 		return args
@@ -169,7 +170,24 @@ func hoist(app *cli.App, args []string) []string {
 	if len(out) == 1 && len(words) > 0 && (words[0] == args[1] || takesValue(scope, args[1])) {
 		flags = nil // report the unknown command, not its flags
 	}
+	if len(out) > 1 && asksForHelp(scope, flags) {
+		flags, words = []string{"--help"}, nil
+	}
 	return slices.Concat(out, flags, words, last)
+}
+
+// asksForHelp reports whether the help flag is among a command's flags, other than as the value of one.
+func asksForHelp(scope []*cli.Command, flags []string) bool {
+	for i := 0; i < len(flags); i++ {
+		name := strings.TrimSuffix(strings.TrimLeft(flags[i], "-"), "=true")
+		switch {
+		case takesValue(scope, flags[i]):
+			i++
+		case strings.HasPrefix(flags[i], "-") && slices.Contains(cli.HelpFlag.Names(), name):
+			return true
+		}
+	}
+	return false
 }
 
 func find(commands []*cli.Command, name string) *cli.Command {
