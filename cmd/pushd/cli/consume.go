@@ -198,7 +198,7 @@ func runFor(leased, aborted context.Context, c *cli.Context, d client.LeasedEven
 	defer context.AfterFunc(aborted, cancel)()
 	words := c.Args().Tail()
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(d.Data), c.App.Writer, c.App.ErrWriter
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(d.Data), destination(c.App.Writer), c.App.ErrWriter
 	cmd.Env = slices.Concat(os.Environ(), eventEnvironment(d))
 	// In its own process group, the command does not get the terminal's Ctrl-C, and SIGTERM reaches its children.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

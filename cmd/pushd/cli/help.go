@@ -38,7 +38,7 @@ var fitHelpToTerminals = sync.OnceFunc(func() {
 
 // widthOf returns the columns of a terminal, and 0 for any other writer.
 func widthOf(w io.Writer) int {
-	t, ok := w.(*terminal)
+	t, ok := asTerminal(w)
 	if !ok {
 		return 0
 	}

@@ -16,7 +16,7 @@ const liveEvery = 200 * time.Millisecond
 type liveLine struct{ out *os.File }
 
 func newLiveLine(out io.Writer) liveLine {
-	t, ok := out.(*terminal)
+	t, ok := asTerminal(out)
 	if !ok || os.Getenv("TERM") == "dumb" {
 		return liveLine{}
 	}

@@ -8,6 +8,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -67,11 +68,17 @@ func run(args []string, in io.Reader, out, talk io.Writer) int {
 	defer stop()
 	context.AfterFunc(ctx, stop) // another signal ends the process at once
 	out, flushOut := guardTerminal(out)
-	defer flushOut()
 	talk, flushTalk := guardTerminal(talk)
-	defer flushTalk()
-	app := newApp(in, out, talk)
+	defer func() { _ = flushTalk() }() // there is nowhere to report it
+	printed := &output{to: out}
+	app := newApp(in, printed, talk)
 	err := app.RunContext(ctx, hoist(app, args))
+	unflushed := flushOut()
+	return report(talk, cmp.Or(err, printed.lost(), unflushed))
+}
+
+// report prints the error of a command, if it has one, and returns its exit code.
+func report(talk io.Writer, err error) int {
 	if err == nil {
 		return exitOK
 	}

@@ -80,7 +80,7 @@ func list[T any](p *printer, whole any, rows []T, head []string, cells func(T) [
 	_, _ = fmt.Fprintln(w, strings.Join(head, "\t"))
 	for _, row := range rows {
 		texts := cells(row)
-		if _, ok := p.out.(*terminal); ok { // a tab or line break in a cell would forge a column or row
+		if _, ok := asTerminal(p.out); ok { // a tab or line break in a cell would forge a column or row
 			for i, text := range texts {
 				texts[i] = input.EscapeLine(text)
 			}

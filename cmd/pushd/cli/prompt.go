@@ -36,8 +36,8 @@ func announce(c *cli.Context, question string, risks ...string) error {
 // interactive reports whether all three standard streams are the same terminal.
 func interactive(c *cli.Context) bool {
 	in, isFile := c.App.Reader.(*os.File)
-	_, shown := c.App.Writer.(*terminal)
-	screen, onScreen := c.App.ErrWriter.(*terminal)
+	_, shown := asTerminal(c.App.Writer)
+	screen, onScreen := asTerminal(c.App.ErrWriter)
 	if !isFile || !shown || !onScreen {
 		return false
 	}

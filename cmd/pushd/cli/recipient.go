@@ -112,7 +112,7 @@ func (r recipient[T]) deadLetters() *cli.Command {
 
 // printDeadLetters adds the column REDELIVERY only on a terminal, because scripts parse the columns.
 func printDeadLetters(p *printer, page wire.Page) error {
-	_, onTerminal := p.out.(*terminal)
+	_, onTerminal := asTerminal(p.out)
 	row := func(at, topic, offset, redelivery, reason, failure string) []string {
 		if onTerminal {
 			return []string{at, topic, offset, redelivery, reason, failure}

@@ -23,8 +23,8 @@ const standardStream = "-"
 
 // isStandardOutput also recognizes other names for it, such as /dev/stdout.
 func isStandardOutput(c *cli.Context, path string) bool {
-	out := c.App.Writer
-	if screen, ok := out.(*terminal); ok {
+	out := destination(c.App.Writer)
+	if screen, ok := asTerminal(out); ok {
 		out = screen.file
 	}
 	file, ok := out.(*os.File)
@@ -44,7 +44,7 @@ func writeSnapshot(c *cli.Context, path string, save func(io.Writer) error) (siz
 		save = compressed(save)
 	}
 	if isStandardOutput(c, path) {
-		if _, screen := c.App.Writer.(*terminal); screen {
+		if _, screen := asTerminal(c.App.Writer); screen {
 			return 0, usage.New("a snapshot is binary; redirect standard output, or name a file", usage.HelpFor(c))
 		}
 		return writeCounted(c.App.Writer, save)

@@ -168,7 +168,7 @@ func reportGaps(c *cli.Context, gaps ...protocol.Gap) {
 
 // needsLabels reports whether a person would see payloads of several topics, and could not tell them apart.
 func needsLabels(c *cli.Context, p *printer, topics []string) bool {
-	_, onTerminal := c.App.Writer.(*terminal)
+	_, onTerminal := asTerminal(c.App.Writer)
 	return onTerminal && p.format == "table" && (len(topics) > 1 || strings.Contains(topics[0], "*"))
 }
 

@@ -20,17 +20,17 @@ type terminal struct {
 
 // guardTerminal wraps w if it is a terminal; pipes and files get bytes unchanged. Call
 // flush after the last write.
-func guardTerminal(w io.Writer) (guarded io.Writer, flush func()) {
+func guardTerminal(w io.Writer) (guarded io.Writer, flush func() error) {
 	f, ok := w.(*os.File)
 	if !ok {
-		return w, func() {}
+		return w, func() error { return nil }
 	}
 	null, _ := os.Stat(os.DevNull)
 	if info, err := f.Stat(); err != nil || info.Mode()&os.ModeCharDevice == 0 || os.SameFile(info, null) {
-		return w, func() {}
+		return w, func() error { return nil }
 	}
 	t := &terminal{file: f}
-	return t, func() { _, _ = f.WriteString(t.escape(nil, true)) }
+	return t, t.flush
 }
 
 func (t *terminal) Write(p []byte) (int, error) {
@@ -38,6 +38,16 @@ func (t *terminal) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// flush writes what Write has held back. Even an empty write would wait for a stopped terminal, and fail on a full device.
+func (t *terminal) flush() error {
+	rest := t.escape(nil, true)
+	if rest == "" {
+		return nil
+	}
+	_, err := t.file.WriteString(rest)
+	return err
 }
 
 func (t *terminal) escape(p []byte, last bool) string {

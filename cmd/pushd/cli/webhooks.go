@@ -290,7 +290,7 @@ func listAttempts(c *cli.Context, cl *client.Client, p *printer, id string) erro
 func excerpt(p *printer, body string) string {
 	const most = 60 // characters
 	text := []rune(strings.Join(strings.Fields(body), " "))
-	if _, ok := p.out.(*terminal); ok && len(text) > most {
+	if _, ok := asTerminal(p.out); ok && len(text) > most {
 		text = append(text[:most], '…')
 	}
 	return string(text)
