@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -77,5 +78,21 @@ func TestAFullDeviceFailsOnlyCommandsThatPrint(t *testing.T) {
 		if code := run(strings.Fields("pushd "+line), nil, full, &talk); code != want {
 			t.Errorf("%s: got exit code %d and %q, want %d", line, code, &talk, want)
 		}
+	}
+}
+
+func TestTheCommandOfAWorkerInheritsStandardOutput(t *testing.T) {
+	t.Setenv("PUSHD_SERVER", startNode(t))
+	mustPushd(t, "", "consumers", "add", "mailer", "a")
+	mustPushd(t, "", "publish", "a", "one")
+	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	var talk bytes.Buffer
+	run([]string{"pushd", "consume", "mailer", "--count", "1", "--", "sh", "-c", "test -p /dev/stdout || echo inherited"}, nil, out, &talk)
+	if got, _ := os.ReadFile(out.Name()); string(got) != "inherited\n" {
+		t.Errorf("got %q and %q, want the file itself instead of a pipe", got, &talk)
 	}
 }
