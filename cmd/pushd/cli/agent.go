@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
-	"log/slog"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -14,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/cmd/pushd/internal/logqueue"
 	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/cmd/pushd/node"
 )
@@ -25,15 +24,15 @@ func agentCommand() *cli.Command {
 		Description: "Data is stored in --data-dir. Restart a node with the same command line to rejoin its cluster.\n" +
 			"SIGTERM drains the node; it stays a member. A second signal exits immediately.",
 		Flags:  config.Flags(),
-		Action: runAgent,
+		Action: withQueuedOutput(runAgent),
 		Subcommands: []*cli.Command{{
 			Name: "join", Usage: "run a node that joins a cluster through the gossip addresses (host:port) of its members",
-			ArgsUsage: "ADDR…", Flags: config.Flags(), Action: runAgent,
+			ArgsUsage: "ADDR…", Flags: config.Flags(), Action: withQueuedOutput(runAgent),
 		}, leaveCommand()},
 	}
 }
 
-func runAgent(c *cli.Context) error {
+func runAgent(c *cli.Context, talk *logqueue.Queue) error {
 	if c.Command.Name == "agent" && c.Args().Present() {
 		return usage.New(fmt.Sprintf("agent takes no argument such as %q; to join a cluster: pushctl agent join ADDR", c.Args().First()), "pushctl agent --help")
 	}
@@ -54,7 +53,7 @@ func runAgent(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	cfg.Log, cfg.Settings = newLog(c.App.ErrWriter, level), cfg.Described()
+	cfg.Log, cfg.Settings = talk.Logger(level), cfg.Described()
 	cfg.LogWarnings(cfg.Log)
 	config.ApplyMemoryLimit(os.DirFS("/"))
 	config.WarnOfLowMemory(cfg.Log, cfg.Role, debug.SetMemoryLimit(-1))
@@ -72,13 +71,4 @@ func runAgent(c *cli.Context) error {
 	return node.Run(ctx, cfg.Config, func(n *node.Node) {
 		reloads.Go(func() { config.ReloadAtHangup(ctx, c, n, cfg, level, hangup) })
 	})
-}
-
-// newLog writes text for people and JSON for machines.
-func newLog(w io.Writer, level slog.Leveler) *slog.Logger {
-	options := &slog.HandlerOptions{Level: level}
-	if info, err := os.Stderr.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
-		return slog.New(slog.NewTextHandler(w, options))
-	}
-	return slog.New(slog.NewJSONHandler(w, options))
 }

@@ -23,11 +23,6 @@ const (
 	checkUnknown  = 3
 )
 
-// checkFailed ends a check with its code; its output has said the rest.
-type checkFailed struct{ code int }
-
-func (e *checkFailed) Error() string { return fmt.Sprintf("the check exited with %d", e.code) }
-
 func checkCommand() *cli.Command {
 	flags := append(clientFlags(), &cli.DurationFlag{Name: "timeout", Value: 10 * time.Second, Usage: "fail the check after this `TIME`"})
 	nodeFlags := append(slices.Clip(flags), &cli.StringFlag{
@@ -98,7 +93,7 @@ func checked(p *printer, code int, what, text, figures string) error {
 	}
 	err := p.show(map[string]any{"status": word, "code": code, "detail": text, "figures": figures}, line)
 	if err == nil && code != checkOK {
-		err = &checkFailed{code}
+		err = &alreadyReported{code}
 	}
 	return err
 }

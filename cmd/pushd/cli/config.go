@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -68,7 +69,7 @@ func checkConfig(c *cli.Context) error {
 		return usage.New(strings.Join(problems, "\n"), "pushctl config docs")
 	}
 	// Opening the key files logs their doubtful lines, which may be intended and do not fail the check.
-	if _, err := auth.Open(auth.Options{HS256KeyFile: cfg.AuthHS256KeyFile, PublicKeyFile: cfg.AuthPublicKeyFile, Log: newLog(c.App.ErrWriter, nil)}); err != nil {
+	if _, err := auth.Open(auth.Options{HS256KeyFile: cfg.AuthHS256KeyFile, PublicKeyFile: cfg.AuthPublicKeyFile, Log: slog.New(logFormat(c.App.ErrWriter, nil))}); err != nil {
 		return err
 	}
 	if hasSampleSecret(cfg.AuthHS256KeyFile) {

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/cmd/pushd/internal/logqueue"
 	"github.com/pushd/pushd/cmd/pushd/node"
 )
 
@@ -23,11 +24,11 @@ func devCommand() *cli.Command {
 			"except --data-dir, --join and --bootstrap. It ignores their PUSHD_* variables.\n" +
 			"A node name or an address applies to the first node. Webhooks may call local endpoints.\n" +
 			"Web Push gets a temporary key unless --webpush-key-file is given.",
-		Flags: flags, Action: runDev,
+		Flags: flags, Action: withQueuedOutput(runDev),
 	}
 }
 
-func runDev(c *cli.Context) error {
+func runDev(c *cli.Context, talk *logqueue.Queue) error {
 	if err := noArguments(c, 0); err != nil {
 		return err
 	}
@@ -44,6 +45,6 @@ func runDev(c *cli.Context) error {
 	}
 	return node.RunDev(c.Context, node.DevConfig{
 		Nodes: c.Int("n"), Ports: c.Int("port-offset"), Auth: c.Bool("auth"), Settings: &cfg.Config,
-		Out: c.App.Writer, Version: version(), Program: typedName(os.Args[0]), Log: newLog(c.App.ErrWriter, level),
+		Out: c.App.Writer, Version: version(), Program: typedName(os.Args[0]), Log: talk.Logger(level),
 	})
 }

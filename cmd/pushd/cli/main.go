@@ -77,13 +77,18 @@ func run(args []string, in io.Reader, out, talk io.Writer) int {
 	return report(talk, cmp.Or(err, printed.lost(), unflushed))
 }
 
+// alreadyReported ends a command with an exit code; its output has said the rest.
+type alreadyReported struct{ code int }
+
+func (e *alreadyReported) Error() string { return fmt.Sprintf("the command exited with %d", e.code) }
+
 // report prints the error of a command, if it has one, and returns its exit code.
 func report(talk io.Writer, err error) int {
 	if err == nil {
 		return exitOK
 	}
-	if check, ok := errors.AsType[*checkFailed](err); ok {
-		return check.code
+	if done, ok := errors.AsType[*alreadyReported](err); ok {
+		return done.code
 	}
 	for line := range strings.SplitSeq(explain(err), "\n") {
 		_, _ = fmt.Fprintln(talk, "pushctl: "+line)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/webhook"
+	"github.com/pushd/pushd/cmd/pushd/internal/logqueue"
 	"github.com/pushd/pushd/cmd/pushd/telemetry"
 )
 
@@ -19,6 +20,8 @@ func (n *Node) read() *telemetry.Reading {
 		WebPush:     n.push.Status().Attempts,
 		Sources:     n.sources.Requests(),
 		Cluster:     n.clusterStats(), Pusher: n.pusher.Stats(), Certificates: n.certificateTimes(time.Now()),
+
+		DroppedLines: logqueue.Dropped(n.cfg.Log),
 	}
 }
 

@@ -91,6 +91,7 @@ type Reading struct {
 	Store    raftstore.Stats
 	Cluster  Cluster
 
+	DroppedLines uint64 // of the node's log
 	Revocations  int
 	WebhookLag   protocol.WebhookLag
 	Scheduled    []broker.ScheduledStats
