@@ -25,6 +25,6 @@
 // Packages datadir, telemetry and presencelog beside this one are parts of it, too.
 //
 // A node stops for good ([Run] then returns why) when its disk fails, when
-// its name turns out to be taken, when it meets another cluster and knows no
-// member of its own, or when its own has removed it.
+// its data is deleted or replaced, when its name turns out to be taken, when it
+// meets another cluster and knows no member of its own, or when its own has removed it.
 package node

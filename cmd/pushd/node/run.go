@@ -20,6 +20,8 @@ func Run(ctx context.Context, cfg Config, ready func(*Node)) error {
 	if err != nil {
 		return err
 	}
+	intact, stopWatching := n.watchData()
+	defer stopWatching()
 	n.log.Info("node started", "node", n.cfg.NodeName, "clients", n.ClientURL(), "gossip", n.GossipAddr(), "data", n.cfg.DataDir)
 	if n.dir.Current().ClusterID == "" && n.founds() {
 		n.log.Info("this node has no data yet; it is not ready until it has waited for a cluster that may know it, and then bootstraps a new one", "wait", n.cfg.FoundAfter.String())
@@ -47,7 +49,7 @@ func Run(ctx context.Context, cfg Config, ready func(*Node)) error {
 	}
 	stopNow := endAtSecondSignal()
 	defer stopNow()
-	drain, cancel := context.WithTimeout(context.Background(), n.reloadable().DrainTimeout)
+	drain, cancel := context.WithTimeout(intact, n.reloadable().DrainTimeout)
 	defer cancel()
 	_, second := errors.AsType[*cluster.SecondCluster](err)
 	if second || errors.Is(err, ErrDisk) || errors.Is(err, cluster.ErrTwice) {
