@@ -9,6 +9,9 @@
 // It is also the one reader of secrets. [ParseSecret] and its variants expand variables, skip
 // comments and reject placeholders, and return a [Secret], which cannot be printed.
 //
+// A file may be a pipe, such as a shell's <(…). Reading it again returns the same contents, unless
+// another writer has opened it.
+//
 // The package also watches files for changes and escapes untrusted text for terminals.
 // It imports only the standard library.
 package input

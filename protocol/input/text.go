@@ -31,7 +31,14 @@ func ReadFileAtMost(path string, limit int) ([]byte, error) {
 func ReadBytes(path string) ([]byte, error) { return readAtMost(path, maxFileBytes) }
 
 func readAtMost(path string, limit int) ([]byte, error) {
-	f, err := os.Open(path)
+	if isPipe(path) {
+		return readPipe(path, limit)
+	}
+	return readOpened(os.Open, path, limit)
+}
+
+func readOpened(open func(string) (*os.File, error), path string, limit int) ([]byte, error) {
+	f, err := open(path)
 	if err != nil {
 		return nil, err
 	}

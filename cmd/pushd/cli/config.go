@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 
@@ -85,10 +84,7 @@ func checkConfig(c *cli.Context) error {
 
 // hasSampleSecret reports whether an HS256 key file has a sample among its secrets. Errors are left to [auth.Open].
 func hasSampleSecret(path string) bool {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe cannot be read again
-		return false
-	}
-	raw, _ := os.ReadFile(path)
+	raw, _ := input.ReadBytes(path)
 	secrets, _, _ := input.HS256Secrets(raw)
 	return slices.ContainsFunc(secrets, input.Secret.SeemsSample)
 }

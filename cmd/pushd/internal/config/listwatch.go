@@ -50,7 +50,7 @@ func (w *listWatcher) reload(watcher *input.Watcher, c *Node, load func(*Node) e
 	return changed
 }
 
-// isStream reports whether a path is a pipe or a device, which can be read only once.
+// isStream reports whether a path is a pipe or a device, which is read again only at SIGHUP.
 func isStream(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && !info.Mode().IsRegular()

@@ -71,6 +71,8 @@ Each setting has a flag of ` + "`pushctl agent`" + `, an environment variable an
 
 Values are trimmed. ${NAME} and ${NAME:-default} expand to environment variables; paths also expand $NAME and a leading ~/. Configuration, key, certificate and token files may be UTF-8 or UTF-16, with any line endings.
 
+Any of these files may be a pipe, such as a shell's ` + "`<(COMMAND)`" + `. A node keeps what it read from the pipe, also at SIGHUP. To change the contents of a named pipe, start another writer and then send SIGHUP.
+
 Secrets are read alike from flags, variables and files. A secret that is one whole $NAME is expanded, and secret files may have comments. A node does not start if a secret refers to an unset variable or is a placeholder, such as $(NAME), %NAME%, {{ name }} or changeme. In the password of a URL, an unset variable or a template's placeholder is a warning.
 
 A node starts with a warning if a setting is unsafe or cannot have the intended effect: an invalid origin, an unset variable, a misspelled variable name, a list where one value is expected, or a path or authentication flag that cancels a configured value by being empty, or is repeated with different values. The same warnings make ` + "`pushctl config check`" + ` fail.

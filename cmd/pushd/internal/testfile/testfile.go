@@ -1,6 +1,7 @@
 package testfile
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -34,4 +35,19 @@ func Numbered(format string, count int) string {
 		fmt.Fprintf(&text, format, i)
 	}
 	return text.String()
+}
+
+// Pipe returns the path of a pipe that holds text, as a shell's <(…) does. The text must fit into the pipe's buffer.
+func Pipe(t *testing.T, text string) string {
+	t.Helper()
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = r.Close() })
+	_, err = w.WriteString(text)
+	if err = errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprint("/dev/fd/", r.Fd())
 }

@@ -28,6 +28,9 @@ type keyBlock struct {
 // AddClusterKey adds a new key as the first of a cluster key or HS256 key file, which is
 // created if needed. Nodes use the first key and accept all.
 func AddClusterKey(path string) error {
+	if err := checkEditable("file", path); err != nil {
+		return err
+	}
 	before, err := input.ReadBytes(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return badSetting("file", err.Error())
@@ -103,6 +106,14 @@ func badSetting(setting, reason string) error {
 	return &node.ConfigError{Setting: setting, Reason: reason}
 }
 
+// checkEditable refuses a pipe, which [Replace] would turn into a regular file, and reading which may wait forever.
+func checkEditable(setting, path string) error {
+	if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
+		return badSetting(setting, path+" is a pipe, but this command changes the file; name a regular file")
+	}
+	return nil
+}
+
 func findKey(path string, blocks []keyBlock, fingerprint string) (int, error) {
 	known := fingerprintsOf(blocks)
 	at := slices.Index(known, fingerprint)
@@ -120,6 +131,9 @@ func fingerprintsOf(blocks []keyBlock) (all []string) {
 }
 
 func editKeyring(path string, edit func([]keyBlock) ([]keyBlock, error)) error {
+	if err := checkEditable("file", path); err != nil {
+		return err
+	}
 	blocks, rest, err := readKeyring(path)
 	if err != nil {
 		return err
@@ -186,6 +200,9 @@ func SignHS256(file string, t auth.TokenSpec) (string, error) {
 // AddAPIKey makes an API key and appends its line to a file, which is created
 // if needed. Running nodes accept the key within a second.
 func AddAPIKey(file, name string, caps map[string][]string, expires *time.Time) (key string, err error) {
+	if err := checkEditable("auth-keys-file", file); err != nil {
+		return "", err
+	}
 	key, line, err := auth.NewAPIKey(name, caps, expires)
 	if err != nil {
 		return "", fmt.Errorf("create an API key: %w", err)
