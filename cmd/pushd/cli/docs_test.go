@@ -46,7 +46,7 @@ Every command prints its usage with ` + "`--help`" + `:
 pushctl --help
 ` + "```" + `
 
-Flags may come before or after arguments. ` + "`ls` and `rm` may be written `list` and `remove`." + ` Data goes to standard output, everything else to standard error. Control characters are escaped on a terminal and unchanged in a pipe. [Exit codes](operations.md#exit-codes) are the same for all commands.
+Flags may come before or after arguments; after ` + "`--`" + `, everything is an argument. ` + "`ls` and `rm` may be written `list` and `remove`." + ` Data goes to standard output, everything else to standard error. A command fails if its data cannot be written. Control characters are escaped on a terminal and unchanged in a pipe. [Exit codes](operations.md#exit-codes) are the same for all commands.
 
 A server URL may start with http, https, ws or wss. The scheme is optional for a loopback address with a port.
 `
