@@ -3,6 +3,7 @@ package edge
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -13,6 +14,7 @@ import (
 	"net/http"
 	"os"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -36,7 +38,7 @@ const (
 // TestSoak runs clients that stop reading, close one side, send slowly, reset and return, over
 // plain sockets and TLS, by each transport, with HTTP/1.1 and HTTP/2. Other readers must not miss any event meanwhile.
 // In the end, goroutines, descriptors, counts and memory must be as before. PUSHD_SOAK=10m
-// sets a longer time.
+// sets a longer time, and PUSHD_SEED other choices. The order of goroutines still varies between runs.
 func TestSoak(t *testing.T) {
 	length := 3 * time.Second
 	if noEpoll || testing.Short() {
@@ -48,15 +50,16 @@ func TestSoak(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	seeds := rand.New(rand.NewPCG(soakSeed(t), 0))
 	h := newTwoListeners(t, true, false, func(o *Options) { o.loops, o.Deflate = 2, true; o.Log = slog.New(slog.NewTextHandler(t.Output(), nil)) })
 	go h.ignoreReaders(t.Context().Done())
 	h.get("/livez").want(200)
 	goroutines, files := runtime.NumGoroutine(), openFiles()
 	warm := length / 4
-	h.soak(warm)
+	h.soak(seeds, warm)
 	h.wantQuiet(goroutines, files)
 	memory := liveBytes()
-	h.soak(length - warm)
+	h.soak(seeds, length-warm)
 	h.wantQuiet(goroutines, files)
 	if now := liveBytes(); length >= time.Minute && now > memory+soakMemory { // sooner, the broker's are not full
 		t.Errorf("live memory went from %d to %d bytes", memory, now)
@@ -64,8 +67,17 @@ func TestSoak(t *testing.T) {
 	t.Logf("%d connections, %d events delivered, %d stalls", h.metrics.Accepted.Load(), h.Stats().Delivered[encoding.JSON.Name()], h.metrics.Stalled.Load())
 }
 
-// soak runs all kinds of clients for a while.
-func (h *twoListeners) soak(length time.Duration) {
+func soakSeed(t *testing.T) uint64 {
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("PUSHD_SEED"), "1"), 10, 64)
+	if err != nil {
+		t.Fatalf("PUSHD_SEED: %v", err)
+	}
+	t.Logf("PUSHD_SEED=%d", seed)
+	return seed
+}
+
+// soak runs all kinds of clients for a while. Each has its own source of randomness, so that timing changes no choice.
+func (h *twoListeners) soak(seeds *rand.Rand, length time.Duration) {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(h.t.Context(), length)
 	defer cancel()
@@ -82,14 +94,16 @@ func (h *twoListeners) soak(length time.Duration) {
 		readers.Go(streamOver(h.t, multiplexed, "https://"+h.addr+"/v1/events?topic=soak.0&envelope=1").wantAll)
 	}
 	for i := range soakClients {
+		seed := seeds.Uint64()
 		clients.Go(func() {
-			for ctx.Err() == nil {
-				h.misbehave(i%2 == 0)
+			for n := uint64(0); ctx.Err() == nil; n++ {
+				h.misbehave(rand.New(rand.NewPCG(seed, n)), i%2 == 0)
 			}
 		})
 	}
+	chance := rand.New(rand.NewPCG(seeds.Uint64(), 0))
 	for n := 0; ctx.Err() == nil; n++ {
-		h.publishText(fmt.Sprint("soak.", n%soakTopics), strings.Repeat("x", rand.IntN(8<<10)))
+		h.publishText(fmt.Sprint("soak.", n%soakTopics), strings.Repeat("x", chance.IntN(8<<10)))
 	}
 	clients.Wait()
 	h.publishText("soak.0", "last")
@@ -183,7 +197,7 @@ func liveBytes() uint64 {
 }
 
 // misbehave runs one badly behaved client.
-func (h *twoListeners) misbehave(secure bool) {
+func (h *twoListeners) misbehave(chance *rand.Rand, secure bool) {
 	addr := h.site.addr
 	if secure {
 		addr = h.addr
@@ -194,34 +208,34 @@ func (h *twoListeners) misbehave(secure bool) {
 	}
 	defer tcp.Close()
 	_ = tcp.SetDeadline(time.Now().Add(soakPatience))
-	_ = tcp.(*net.TCPConn).SetReadBuffer(1 << (10 + rand.IntN(8)))
-	conn, request, protocols := tcp, soakRequest(), []string(nil)
-	if rand.IntN(3) == 0 {
-		request, protocols = soakFrames(), []string{"h2"}
+	_ = tcp.(*net.TCPConn).SetReadBuffer(1 << (10 + chance.IntN(8)))
+	conn, request, protocols := tcp, soakRequest(chance), []string(nil)
+	if chance.IntN(3) == 0 {
+		request, protocols = soakFrames(chance), []string{"h2"}
 	}
 	if secure {
-		if rand.IntN(20) == 0 { // in the middle of a handshake
-			_, _ = tcp.Write([]byte("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03")[:rand.IntN(12)])
+		if chance.IntN(20) == 0 { // in the middle of a handshake
+			_, _ = tcp.Write([]byte("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03")[:chance.IntN(12)])
 			return
 		}
 		conn = tls.Client(tcp, &tls.Config{RootCAs: h.pool, ServerName: "127.0.0.1", NextProtos: protocols})
 	}
-	if inPieces(conn, request) != nil {
+	if inPieces(chance, conn, request) != nil {
 		return
 	}
-	in := bufio.NewReaderSize(conn, 16+rand.IntN(4<<10))
-	for range rand.IntN(8) {
+	in := bufio.NewReaderSize(conn, 16+chance.IntN(4<<10))
+	for range chance.IntN(8) {
 		if _, err := in.ReadByte(); err != nil {
 			return
 		}
 		_, _ = in.Discard(in.Buffered())
 	}
-	h.part(tcp.(*net.TCPConn), conn, in)
+	h.part(chance, tcp.(*net.TCPConn), conn, in)
 }
 
 // soakRequest returns a random request, complete or not.
-func soakRequest() string {
-	topic := fmt.Sprint("soak.", rand.IntN(soakTopics))
+func soakRequest(chance *rand.Rand) string {
+	topic := fmt.Sprint("soak.", chance.IntN(soakTopics))
 	deflate := strings.Replace(upgradeTo("/v1/events?topic="+topic+"&after=-50"), "Upgrade: ", "Sec-WebSocket-Extensions: permessage-deflate\r\nUpgrade: ", 1)
 	requests := []string{
 		upgradeTo("/v1/events?topic=" + topic + "&after=-3"), upgradeTo("/v1/events?topic=" + topic + "&after=earliest"), deflate,
@@ -231,16 +245,16 @@ func soakRequest() string {
 		getAt("/v1/events?topic="+topic+"&wait=20ms&after=latest", "") + getAt("/v1/events?topic="+topic, ""),
 		"POST /v1/topics/other/events HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\nabc" + upgradeTo("/v1/events?topic="+topic),
 	}
-	request := requests[rand.IntN(len(requests))]
-	return request[:len(request)-rand.IntN(2)*rand.IntN(len(request))]
+	request := requests[chance.IntN(len(requests))]
+	return request[:len(request)-chance.IntN(2)*chance.IntN(len(request))]
 }
 
 // soakFrames returns random frames of an HTTP/2 client, complete or not.
-func soakFrames() string {
-	f := edgetest.NewFrames(edgetest.InitialWindow(1<<rand.IntN(24)-1)).Window(0, 1<<rand.IntN(24))
-	for i := range uint32(1 + rand.IntN(8)) {
-		id, path := 2*i+1, fmt.Sprint("/v1/events?topic=soak.", rand.IntN(soakTopics))
-		switch rand.IntN(5) {
+func soakFrames(chance *rand.Rand) string {
+	f := edgetest.NewFrames(edgetest.InitialWindow(1<<chance.IntN(24)-1)).Window(0, 1<<chance.IntN(24))
+	for i := range uint32(1 + chance.IntN(8)) {
+		id, path := 2*i+1, fmt.Sprint("/v1/events?topic=soak.", chance.IntN(soakTopics))
+		switch chance.IntN(5) {
 		case 0:
 			f.Get(id, path+"&after=-50", "accept", "text/event-stream")
 		case 1:
@@ -248,22 +262,22 @@ func soakFrames() string {
 		case 2:
 			f.Get(id, path+"&after=earliest")
 		default:
-			f.Post(id, "/v1/topics/other/events", "content-type", "text/plain").Data(id, rand.IntN(2) == 0, strings.Repeat("x", 1<<rand.IntN(13)))
+			f.Post(id, "/v1/topics/other/events", "content-type", "text/plain").Data(id, chance.IntN(2) == 0, strings.Repeat("x", 1<<chance.IntN(13)))
 		}
-		switch earlier := 2*rand.Uint32N(i+1) + 1; rand.IntN(6) {
+		switch earlier := 2*chance.Uint32N(i+1) + 1; chance.IntN(6) {
 		case 0:
 			f.Reset(earlier)
 		case 1:
-			f.Window(earlier, rand.Uint32N(2)<<rand.IntN(20))
+			f.Window(earlier, chance.Uint32N(2)<<chance.IntN(20))
 		}
 	}
 	frames := f.Take()
-	return frames[:len(frames)-rand.IntN(2)*rand.IntN(len(frames))]
+	return frames[:len(frames)-chance.IntN(2)*chance.IntN(len(frames))]
 }
 
 // inPieces writes a text in pieces.
-func inPieces(conn net.Conn, text string) error {
-	for step := 1 + rand.IntN(len(text)+1); text != ""; {
+func inPieces(chance *rand.Rand, conn net.Conn, text string) error {
+	for step := 1 + chance.IntN(len(text)+1); text != ""; {
 		n := min(step, len(text))
 		if _, err := conn.Write([]byte(text[:n])); err != nil {
 			return err
@@ -274,8 +288,8 @@ func inPieces(conn net.Conn, text string) error {
 }
 
 // part ends a client's connection in a random way.
-func (h *twoListeners) part(tcp *net.TCPConn, conn net.Conn, in *bufio.Reader) {
-	switch rand.IntN(7) {
+func (h *twoListeners) part(chance *rand.Rand, tcp *net.TCPConn, conn net.Conn, in *bufio.Reader) {
+	switch chance.IntN(7) {
 	case 0:
 		_ = tcp.SetLinger(0) // a reset
 	case 1: // a FIN; the other half stays open
@@ -285,13 +299,13 @@ func (h *twoListeners) part(tcp *net.TCPConn, conn net.Conn, in *bufio.Reader) {
 		netpoll.CloseWrite(conn)
 		_, _ = in.ReadByte()
 	case 3: // half a frame
-		_, _ = conn.Write([]byte(masked(ws.NewTextFrame([]byte(`{"id":1,"ping":{}}`)))[:1+rand.IntN(20)]))
+		_, _ = conn.Write([]byte(masked(ws.NewTextFrame([]byte(`{"id":1,"ping":{}}`)))[:1+chance.IntN(20)]))
 	case 4: // a stall, over much history
 		_, _ = conn.Write([]byte(strings.Repeat(masked(ws.NewTextFrame([]byte(`{"id":1,"history":{"topic":"soak.1","after":"earliest","limit":1000}}`))), 4)))
 		stall, stop := context.WithTimeout(h.t.Context(), soakPatience/2)
 		<-stall.Done()
 		stop()
-		_, _ = in.Discard(1 << rand.IntN(20))
+		_, _ = in.Discard(1 << chance.IntN(20))
 	case 5: // a fragment, and a control frame in between
 		_, _ = conn.Write([]byte(masked(ws.NewFrame(ws.OpText, false, []byte(`{"id":1,`))) + masked(ws.NewPingFrame(nil))))
 	case 6:

@@ -46,8 +46,9 @@ func checkTable(r *rapid.T, hash func(string) uint64) {
 
 func TestTopicsStandInTheOrderOfTheirNames(t *testing.T) {
 	tt, names := NewTable(), map[string]bool{}
+	chance := rand.New(rand.NewPCG(1, 2))
 	for i := range 20_000 {
-		name := fmt.Sprint("t.", rand.IntN(6000))
+		name := fmt.Sprint("t.", chance.IntN(6000))
 		if i < 3000 {
 			name = fmt.Sprintf("u.%05d", i) // in order
 		}

@@ -197,10 +197,11 @@ func TestZerosAreForgottenAfterTwoSweeps(t *testing.T) {
 
 func TestAMillionEntriesCostLessThan60BytesEach(t *testing.T) {
 	const n = 1 << 20
+	chance := rand.New(rand.NewPCG(1, 2))
 	heap := heapNow()
 	reader := newTally()
 	for i := range uint64(n) {
-		reader.apply(span{i, i + 1}, []tallyItem{{rand.Uint64(), i + 1, 1}}, func(uint64) {})
+		reader.apply(span{i, i + 1}, []tallyItem{{chance.Uint64(), i + 1, 1}}, func(uint64) {})
 	}
 	per := float64(heapNow()-heap) / n
 	t.Logf("%.1f bytes of heap per entry at %d entries", per, len(reader.entries))
