@@ -72,3 +72,21 @@ func TestOnlyTheNodeThatLostItsEventsStops(t *testing.T) {
 	wantCleanStop(t, edge)
 	wantCleanStop(t, linked)
 }
+
+func TestANodeWhoseDataWasDeletedIsRefilledAfterARestart(t *testing.T) {
+	t.Parallel()
+	nodes := harness.StartCluster(t, 3)
+	lost := nodes[2]
+	lost.Store("a", "one")
+	_ = os.RemoveAll(lost.Dir) // fails if the node creates a file meanwhile
+	wantExitForLostData(t, lost)
+	nodes[0].Store("a", "two")
+	if err := os.RemoveAll(lost.Dir); err != nil {
+		t.Fatal(err)
+	}
+	lost.Serve()
+	nodes[0].WaitWhole(3)
+	if got := lost.Everything("a"); len(got) != 2 {
+		t.Errorf("got %d events, want 2", len(got))
+	}
+}

@@ -14,8 +14,8 @@ type lostDataError struct{ path string }
 func (e *lostDataError) Error() string {
 	return fmt.Sprintf("%s was deleted, moved or replaced while the node was running\n", e.path) +
 		"The node stopped because its next start would not find the events that it acknowledges. " +
-		"If the data was moved, move it back and restart the node. If not, give the node an empty --data-dir, " +
-		"and remove the old node with 'pushctl cluster rm'; a single node needs its backup"
+		"If the data was moved, move it back and restart the node. If not, restart it with an empty data directory, " +
+		"which it fills from the other replicas; a single node needs its backup"
 }
 
 func (e *lostDataError) Unwrap() error { return ErrDisk }
