@@ -18,7 +18,7 @@ import (
 	"github.com/pushd/pushd/integration/internal/harness"
 )
 
-const droppedLinesMetric = "pushd_log_lines_dropped_total"
+const droppedLinesMetric = "pushd_log_dropped_lines_total"
 
 // pipeOutput sends the standard output and error of a process into a pipe, and returns the end to read from.
 func pipeOutput(t *testing.T, p *harness.Process) *os.File {
@@ -106,7 +106,7 @@ func TestANodeServesReloadsAndStopsWhileItsLogIsNotRead(t *testing.T) {
 	p := harness.NewNode(t, "n1", "--config", config)
 	pipeOutput(t, p)
 	p.Serve()
-	logAuditLines(p, 400) // more than the pipe holds
+	logAuditLines(p, 400)                            // more than the pipe holds
 	for _, timeout := range []string{"21s", "22s"} { // the second follows the first's log line
 		harness.WriteFile(t, config, "drain_timeout: "+timeout)
 		p.Send(syscall.SIGHUP)

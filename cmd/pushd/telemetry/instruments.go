@@ -67,7 +67,7 @@ func perConsumer(name, unit, help string, counter bool, value func(webhook.Consu
 // instruments are all metrics of a node but its durations, which newMeters has, and those of the Go runtime and the process.
 var instruments = []instrument{
 	gauge("pushd.ready", "", "1 if the node is ready to serve clients (GET /readyz), otherwise 0.", func(r *Reading) int { return r.Cluster.Ready }),
-	counter("pushd.log.lines.dropped", "{line}", "Log lines, including audit lines, that were dropped because standard error was not read or could not be written.", func(r *Reading) uint64 { return r.DroppedLines }),
+	counter("pushd.log.dropped_lines", "{line}", "Log lines, including audit lines, that were dropped because standard error was not read or could not be written.", func(r *Reading) uint64 { return r.DroppedLines }),
 	{
 		name: "pushd.cluster.nodes", unit: "{node}", help: "Cluster nodes known to this node, by state.", label: "state",
 		by: func(r *Reading) map[string]uint64 { return r.Cluster.Nodes },
