@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pushd/pushd/edge/internal/httpconn"
 	"github.com/pushd/pushd/edge/limits"
 )
 
@@ -48,10 +49,7 @@ func (s *Server) senderOf(r *http.Request) string {
 	if client := limits.ClientOf(r.Context()); client != nil {
 		peer = cmp.Or(limits.AddrOf(client.Addr), peer, client.Key) // a socket that was reset has no peer
 	}
-	if addr := s.limiter.Sender(peer, r.Header); addr.IsValid() {
-		return addr.String()
-	}
-	return "local"
+	return httpconn.AddressText(s.limiter.Sender(peer, r.Header))
 }
 
 // refusalQuota admits maxAuditedRefusals in a minute.

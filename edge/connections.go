@@ -182,7 +182,7 @@ func matches(s *session.Session, q protocol.ConnectionQuery, topic protocol.Sele
 }
 
 func describe(c *loop.Conn, at ConnectionID, t protocol.Transport) protocol.Connection {
-	v := protocol.Connection{ID: at.String(), Node: at.Node, Transport: t, Topics: []string{}, Since: time.Unix(int64(c.Since), 0).UTC(), PendingBytes: c.Backlog()}
+	v := protocol.Connection{ID: at.String(), Node: at.Node, Transport: t, Topics: []string{}, Filters: []string{}, Since: time.Unix(int64(c.Since), 0).UTC(), PendingBytes: c.Backlog()}
 	if a, ok := c.Addr().(*net.TCPAddr); ok {
 		v.Addr = a.String()
 	}
@@ -193,8 +193,29 @@ func describe(c *loop.Conn, at ConnectionID, t protocol.Transport) protocol.Conn
 				v.Topics = append(v.Topics, topic.String())
 			}
 		}
+		for topics, filter := range s.Filters {
+			if len(v.Filters) < maxListedTopics {
+				v.Filters = append(v.Filters, filterText(topics, filter))
+			}
+		}
 	}
 	return v
+}
+
+// filterText describes a filtered subscription in a bounded number of bytes.
+func filterText(topics []protocol.Selector, filter *protocol.Filter) string {
+	const partBytes = 256
+	clip := func(text string) string {
+		if len(text) <= partBytes {
+			return text
+		}
+		return strings.ToValidUTF8(text[:partBytes], "") + "…"
+	}
+	var names []string
+	for _, topic := range topics[:min(len(topics), maxListedTopics)] {
+		names = append(names, topic.String())
+	}
+	return clip(strings.Join(names, ",")) + "?" + clip(filter.String())
 }
 
 // Disconnect ends a connection of this node. It returns false if there is none with

@@ -6,6 +6,7 @@ import (
 	"github.com/pushd/pushd/edge/encoding"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/edge/stats"
+	"github.com/pushd/pushd/protocol"
 )
 
 // eventCounts returns how many events clients have published and received.
@@ -41,6 +42,7 @@ type Stats struct {
 	TopicsEnded      uint64 // topics that they have ended
 
 	Delivered     map[string]uint64 // events and gaps, by encoding
+	Gaps          map[string]uint64 // gaps written to subscribers, by reason
 	LimitsReached map[string]uint64 // times that a client has reached a limit, by limit
 	Closes        map[string]uint64 // close frames sent to WebSockets, by code
 	Refusals      map[string]uint64 // requests and commands refused, by error code
@@ -53,6 +55,7 @@ func (s *Server) Stats() Stats {
 		Connections: s.limiter.Count.Load(), Readers: s.loops.Readers(), SharedReaders: m.SharedReaders.Load(),
 		Accepted: m.Accepted.Load(), FailedHandshakes: m.FailedHandshakes.Load(), ToHTTP: m.ToHTTP.Load(), Stalls: m.Stalled.Load(), Published: m.Published.Load(), TopicsEnded: s.publishing.Ended(),
 		Delivered: m.Delivered.Values(encoding.Names[:]...), LimitsReached: map[string]uint64{}, Closes: m.Closes.Values("1000"), Refusals: m.Refusals.Values(),
+		Gaps: m.Gaps.Values(string(protocol.GapExpired), string(protocol.GapDeleted), string(protocol.GapEpochChanged)),
 	}
 	for _, l := range s.loops.All() {
 		t.LoopConnections += l.Count()

@@ -91,7 +91,7 @@ func (t *readRoute) authenticate(r *httpconn.Request) {
 // open continues with the result of the authentication.
 func (t *readRoute) open(r *httpconn.Request, who *auth.Principal, err error) {
 	if why, revoked := session.Revocation(who); revoked {
-		err = why.Err()
+		err = auth.WithSubject(why.Err(), who.Subject)
 	}
 	s, hub := t.worker.server, t.worker.hub
 	if err != nil {

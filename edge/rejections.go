@@ -9,6 +9,7 @@ import (
 	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/edge/internal/httpconn"
 	"github.com/pushd/pushd/edge/internal/metrics"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/edge/query"
 	"github.com/pushd/pushd/protocol"
@@ -57,7 +58,7 @@ func (s *Server) recordRequest(r *http.Request, who *auth.Principal, topic strin
 		topic = protocol.ConsumersTopic + "." + r.PathValue("name")
 	}
 	s.metrics.Rejections.Add(metrics.Attempt{
-		Operation: op, Transport: protocol.TransportHTTP, Topic: cmp.Or(topic, r.PathValue("topic")), Sub: subjectOf(who), Source: source,
+		Operation: op, Transport: protocol.TransportHTTP, Topic: cmp.Or(topic, r.PathValue("topic")), Sub: subjectOf(who, err), Source: source,
 		Addr: cmp.Or(s.identifier.Logins.Address(limits.ClientOf(r.Context()), r), limits.AddrOf(remoteAddr(r))),
 	}, api.ErrorOf(err))
 }
@@ -74,9 +75,10 @@ func (b batchRejections) Record(r *http.Request, topic string, err error) {
 func (t *readRoute) record(r *httpconn.Request, err error) {
 	s, conn, e := t.worker.server, r.Conn.Raw(), api.ErrorOf(err)
 	a := metrics.Attempt{
-		Operation: protocol.OperationSubscribe, Transport: protocol.TransportHTTP, Topic: r.PathValue("topic"), Sub: subjectOf(r.Principal),
+		Operation: protocol.OperationSubscribe, Transport: protocol.TransportHTTP, Topic: r.PathValue("topic"), Sub: subjectOf(r.Principal, err),
 		Addr: cmp.Or(s.identifier.Logins.Address(conn.Client, r.Request), limits.AddrOf(conn.Addr())),
 	}
+	over := users.Poll
 	q, invalid := query.ParseRead(r.Request)
 	if invalid == nil && !t.onlySockets {
 		a.Topic = metrics.Culprit(q.Selectors, e)
@@ -84,23 +86,27 @@ func (t *readRoute) record(r *httpconn.Request, err error) {
 	switch format, _ := query.PickFormat(r.Header.Values("Accept")); {
 	case r.Method == http.MethodPost:
 		who, _ := s.knownClient(r.Request) // the shortcut does not keep it
-		a.Operation, a.Sub = protocol.OperationPublish, subjectOf(who)
+		a.Operation, a.Sub = protocol.OperationPublish, subjectOf(who, err)
 	case query.WantsUpgrade(r.Request) || r.Header.Get("Sec-WebSocket-Key") != "":
-		a.Transport = protocol.TransportWebSocket
+		a.Transport, over = protocol.TransportWebSocket, users.WebSocket
 		if identified := r.Principal != nil || s.options.Auth == nil; a.Topic == "" || !identified {
 			a.Operation = protocol.OperationConnect
 		}
 	case format == query.SSE:
-		a.Transport = protocol.TransportSSE
+		a.Transport, over = protocol.TransportSSE, users.SSE
 	case invalid == nil && q.Wait > 0:
-		a.Transport = protocol.TransportLongPoll
+		a.Transport, over = protocol.TransportLongPoll, users.LongPoll
 	}
 	s.metrics.Rejections.Add(a, e)
+	if r.Method != http.MethodPost { // the shortcut has counted it
+		r.Count(a.Sub, over)
+	}
 }
 
-func subjectOf(who *auth.Principal) string {
+// subjectOf returns the verified subject of a client that was refused.
+func subjectOf(who *auth.Principal, refusal error) string {
 	if who == nil {
-		return ""
+		return auth.SubjectOf(refusal)
 	}
 	return who.Subject
 }

@@ -7,11 +7,13 @@ import (
 	"net/url"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/sse"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -53,6 +55,7 @@ func (s *Server) routeTable() api.Routes {
 			Options: map[string]api.Options{http.MethodPost: {Refused: []string{"sub", "ttl", "expires_in", "max_age"}}},
 		},
 		{Path: "/v1/rejections", AdminTopic: "$cluster", Methods: api.On(http.MethodGet, s.listRejections), Options: api.Takes(http.MethodGet)},
+		{Path: "/v1/users", AdminTopic: "$cluster", Methods: api.On(http.MethodGet, s.listUsers), Options: api.Takes(http.MethodGet, "sub", "node", "sort", "limit")},
 		{
 			Path: "/v1/cluster/restore", AdminTopic: "$cluster", Methods: api.On(http.MethodPost, s.publishing.Restore),
 			Options: map[string]api.Options{http.MethodPost: {Query: []string{"id"}, Payload: true}},
@@ -85,6 +88,7 @@ func (s *Server) addedRoutes() (list []api.Route) {
 // ServeHTTP answers one request. A panic in a handler ends that request only.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	t := &tracker{ResponseWriter: w}
+	r = r.WithContext(users.CountingPublished(r.Context(), &t.published))
 	defer s.audit(t, r)
 	defer func() {
 		reason := recover()
@@ -100,7 +104,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		api.WriteProblem(t, protocol.Internal.Errorf("internal error; see the node's log"))
 	}()
-	if err := s.dispatch(t, r); err != nil {
+	err := s.dispatch(t, r)
+	s.countRequest(t, r, err)
+	if err != nil {
 		s.recordRequest(r, t.who, "", err)
 		s.dropBody(w, r)
 		s.refuse(t, r, nil, err)
@@ -143,6 +149,7 @@ func (s *Server) dispatch(w *tracker, r *http.Request) error {
 		return nil
 	}
 	if route.Reads(r) {
+		w.passedOn = true
 		return s.readEvents(w, r) // a loop checks the request
 	}
 	if err := s.origins.Check(w, r); err != nil && (route == nil || !route.AnyOrigin) { // first, because it sets the headers that let pages read the other errors
@@ -184,6 +191,9 @@ type tracker struct {
 	status  int             // of the response; 0 before WriteHeader
 	route   *api.Route      // once the request has reached it
 	who     *auth.Principal // the client, once it is identified
+
+	published atomic.Uint32 // events that were accepted
+	passedOn  bool          // a loop serves the request
 }
 
 // WriteHeader also sets the write deadline. Otherwise the deadline of the previous

@@ -32,6 +32,7 @@ import (
 	"github.com/pushd/pushd/edge/internal/metrics"
 	"github.com/pushd/pushd/edge/internal/session"
 	"github.com/pushd/pushd/edge/internal/socket"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/edge/stats"
@@ -68,6 +69,8 @@ type Options struct {
 
 	// Rejections gathers [Server.Rejections] from all nodes. If it is nil, only this server's are listed.
 	Rejections func(context.Context) (protocol.RejectionList, error)
+	// Users merges [Server.Users] of all nodes. If it is nil, only this server's are listed.
+	Users func(context.Context, protocol.UserQuery) (protocol.UserList, error)
 	// Sources returns the sources of inbound webhooks, by name and without their rejections. If it is nil, GET /v1/sources is 404.
 	Sources func() []protocol.Source
 
@@ -105,6 +108,7 @@ type Server struct {
 	routes       api.Routes
 	refusals     refusalQuota // of the audit log
 	metrics      metrics.Counters
+	users        *users.Table
 	sessions     session.Service
 	history      stats.History
 	limiter      limits.Conns
@@ -150,7 +154,7 @@ func newServer(o Options, source fanout.Source) *Server {
 		o.loops = runtime.GOMAXPROCS(0)
 	}
 	s := &Server{
-		options: o, log: o.Log, http2Conns: http2.NewListener(http2Queue),
+		options: o, log: o.Log, http2Conns: http2.NewListener(http2Queue), users: users.NewTable(o.Log, time.Now()),
 		origins: access.Origins{Listed: o.Origins, AnyHost: o.AnyHost || o.Auth != nil, Cookies: o.Auth != nil},
 		limiter: limits.Conns{Max: o.Limits.Connections, MaxPerAddress: o.Limits.ConnectionsPerAddress, Logins: o.Limits.FailedLogins > 0, Proxies: o.Proxies},
 	}
@@ -172,7 +176,9 @@ func newServer(o Options, source fanout.Source) *Server {
 		Source: source, Cursors: o.Broker, Publishing: &s.publishing, Presence: o.Presence, Identifier: &s.identifier,
 		Metrics: &s.metrics, Limits: o.Limits.ofSessions(), Draining: s.draining, Running: s.running,
 	}
-	s.loops = loop.NewGroup(loop.Options{Loops: o.loops, NoEpoll: o.noEpoll, Log: o.Log, Limiter: &s.limiter, Tasks: &s.tasks, Worker: s.newWorker, MemoryBytes: o.Limits.ClientMemoryBytes})
+	s.loops = loop.NewGroup(loop.Options{
+		Loops: o.loops, NoEpoll: o.noEpoll, Log: o.Log, Limiter: &s.limiter, Tasks: &s.tasks, Worker: s.newWorker, Users: s.users, MemoryBytes: o.Limits.ClientMemoryBytes,
+	})
 	s.gate = admission.NewGate(o.loops, s.waitingBytes)
 	s.history.Memory = s.loops.Memory.Usage
 	s.publishing.Rejected = batchRejections{s}

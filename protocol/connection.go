@@ -24,6 +24,7 @@ type Connection struct {
 	Sub          string    `json:"sub"`           // the token's sub, or member= where authentication is off; "" if there is none
 	Topics       []string  `json:"topics"`        // topics and patterns that it reads, at most 20 of them
 	TopicCount   int       `json:"topic_count"`   // of all topics and patterns that it reads
+	Filters      []string  `json:"filters"`       // of its filtered subscriptions, at most 20, each as TOPIC,TOPIC?type=…&header.NAME=…
 	PendingBytes int       `json:"pending_bytes"` // waiting for a client that reads too slowly
 	Since        time.Time `json:"since"`         // when it, or its stream or WebSocket, began, in whole seconds
 }
@@ -32,7 +33,7 @@ type Connection struct {
 // client connections of all nodes, by node and then in no meaningful order.
 //
 //	{"connections":[{"id":"n1.0.7.3","node":"n1","addr":"192.0.2.7:50122","transport":"sse","sub":"ann",
-//	  "topics":["orders.*"],"topic_count":1,"pending_bytes":0,"since":"2026-01-02T15:04:05Z"}],
+//	  "topics":["orders.*"],"topic_count":1,"filters":["orders.*?type=paid"],"pending_bytes":0,"since":"2026-01-02T15:04:05Z"}],
 //	 "total":1}
 type ConnectionList struct {
 	Connections []Connection `json:"connections"`

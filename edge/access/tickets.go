@@ -56,10 +56,19 @@ func (i *Identifier) redeem(ctx context.Context, r *http.Request, text string) (
 		return nil, err
 	}
 	t, ok := auth.OpenTicket(a, text)
-	age := now.Sub(t.Issued)
-	switch {
-	case !ok:
+	if !ok {
 		return nil, protocol.BadToken.Errorf("the ticket is malformed, or another cluster issued it; get one from POST /v1/tickets")
+	}
+	p, err := i.holderOf(ctx, r, &t, now.Sub(t.Issued))
+	if err != nil {
+		return nil, auth.WithSubject(err, t.Subject())
+	}
+	return p, nil
+}
+
+// holderOf checks a genuine ticket of some age.
+func (i *Identifier) holderOf(ctx context.Context, r *http.Request, t *auth.Ticket, age time.Duration) (*auth.Principal, error) {
+	switch {
 	case age >= auth.TicketLife:
 		return nil, protocol.TokenExpired.Errorf("the ticket is older than %v; get another one from POST /v1/tickets", auth.TicketLife)
 	case age >= i.TicketTime:
@@ -67,7 +76,7 @@ func (i *Identifier) redeem(ctx context.Context, r *http.Request, text string) (
 			return nil, err
 		}
 	}
-	p, err := i.Auth.TicketHolder(ctx, &t)
+	p, err := i.Auth.TicketHolder(ctx, t)
 	if err == nil && p.Expired(time.Now()) {
 		err = protocol.TokenExpired.Errorf("the ticket's token has expired; get a new token, then a new ticket from POST /v1/tickets")
 	}

@@ -138,7 +138,7 @@ func (a *Publishing) storeBatch(r *http.Request, b *batchRequest, items []json.R
 		for i := range list {
 			span.carry(&list[i].Event)
 		}
-		stored := a.countStored(a.Broker.PublishBatch(ctx, list))
+		stored := a.countStored(r, a.Broker.PublishBatch(ctx, list))
 		span.endBatch(stored)
 		failed := map[string]bool{}
 		for i, result := range stored {
@@ -159,10 +159,10 @@ func (a *Publishing) reject(r *http.Request, topic string, err error) {
 	}
 }
 
-func (a *Publishing) countStored(results []broker.Result) []broker.Result {
+func (a *Publishing) countStored(r *http.Request, results []broker.Result) []broker.Result {
 	for i := range results {
 		if results[i].Err == nil {
-			a.Published.Add(1)
+			a.CountPublished(r)
 		}
 	}
 	return results

@@ -38,7 +38,7 @@ func (a *Publishing) End(topics Topics) Handler {
 			if result.Duplicate && result.ID == "" { // the end event has expired, and with it its id and time
 				return WriteJSON(w, http.StatusOK, map[string]any{"topic": result.Topic, "offset": result.Offset, "epoch": result.Epoch, "duplicate": true})
 			}
-			a.answerPublish(w, p.Ack, &result.Published)
+			a.answerPublish(w, r, p.Ack, &result.Published)
 			return nil
 		})
 	}

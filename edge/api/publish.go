@@ -13,6 +13,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/edge/auth"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/protocol/wire"
@@ -91,7 +92,7 @@ func (a *Publishing) store(w http.ResponseWriter, r *http.Request, p protocol.Pu
 	if result.Err != nil {
 		return result.Err
 	}
-	a.answerPublish(w, p.Ack, &result.Published)
+	a.answerPublish(w, r, p.Ack, &result.Published)
 	return nil
 }
 
@@ -104,8 +105,8 @@ func (a *Publishing) publishTraced(r *http.Request, p protocol.Publish) broker.R
 }
 
 // answerPublish answers a publish that has succeeded.
-func (a *Publishing) answerPublish(w http.ResponseWriter, ack protocol.Ack, done *protocol.Published) {
-	a.Published.Add(1)
+func (a *Publishing) answerPublish(w http.ResponseWriter, r *http.Request, ack protocol.Ack, done *protocol.Published) {
+	a.CountPublished(r)
 	if done.Cursor != "" {
 		w.Header().Set("Pushd-Cursor", done.Cursor)
 	}
@@ -252,4 +253,10 @@ func parseProducer(h http.Header, ack protocol.Ack) (*protocol.Producer, error) 
 		*to = n
 	}
 	return p, wire.CheckProducer(p)
+}
+
+// CountPublished counts an event that was accepted, for the node and for the request's user.
+func (a *Publishing) CountPublished(r *http.Request) {
+	a.Published.Add(1)
+	users.CountPublished(r.Context(), 1)
 }

@@ -182,7 +182,7 @@ func (a *Auth) Recall(credential string) (p *Principal, ok bool, err error) {
 	case p == nil || p.Key.isRemoved():
 		return nil, false, nil
 	case p.Expired(time.Now()):
-		return nil, true, protocol.TokenExpired.Errorf("the token has expired; get a new one")
+		return nil, true, WithSubject(protocol.TokenExpired.Errorf("the token has expired; get a new one"), p.Subject)
 	}
 	p, err = a.unlessRevoked(p)
 	return p, true, err

@@ -72,9 +72,9 @@ func (a *Auth) unlessRevoked(p *Principal) (*Principal, error) {
 	}
 	switch {
 	case behind != nil:
-		return nil, behind
+		return nil, WithSubject(behind, p.Subject)
 	case p.IsTokenRevoked():
-		return nil, errTokenRevoked()
+		return nil, WithSubject(errTokenRevoked(), p.Subject)
 	}
 	return p, nil
 }

@@ -68,6 +68,7 @@ func (a *Auth) verify(token string) (*Principal, error) {
 
 // principalOf checks the claims of a verified token and returns its principal.
 func (a *Auth) principalOf(c *claims, key *authKey) (p *Principal, err error) {
+	defer func() { err = WithSubject(err, c.Subject) }()
 	if err := a.claims.Validate(c); err != nil {
 		return nil, a.tokenError(err)
 	}

@@ -11,6 +11,7 @@ type Chunk struct {
 	Items     []broker.Item
 	Before    string // cursor before the items
 	Bytes     int    // of all payloads
+	HasGap    bool
 	encodings []Encoded
 }
 
@@ -45,6 +46,7 @@ func NewChunk(items []broker.Item, before string) *Chunk {
 		if e := items[i].Event; e != nil {
 			k.Bytes += len(e.Data)
 		}
+		k.HasGap = k.HasGap || items[i].Gap != nil
 	}
 	return k
 }

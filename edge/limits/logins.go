@@ -62,7 +62,7 @@ func (g *Logins) Refusal(from *Client, r *http.Request, err error) error {
 	at, now := g.Address(from, r), time.Now()
 	if protocol.CodeOf(err) == protocol.BadToken {
 		if full := g.Check(at, now); full != nil {
-			return full
+			return auth.WithSubject(full, auth.SubjectOf(err))
 		}
 	}
 	g.note(at, now, err)

@@ -189,6 +189,7 @@ func (c *client) post(f func()) {
 // push sends frames that neither respond to a command nor can wait in the log.
 func (c *client) push(frames []byte) {
 	if !c.closed && c.socket.Session().Conn().Backlog() > maxBacklogBytes {
+		c.socket.Session().Conn().UserDisconnected(protocol.ClosedTooSlow)
 		c.close(codeOverCapacity, "the client reads too slowly")
 	}
 	c.socket.Send(frames)

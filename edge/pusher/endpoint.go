@@ -116,5 +116,20 @@ func (r refusal) refuse(s *socket.Socket) {
 // close sends the code as a message too, which is where protocol 5 expects it.
 func (r refusal) close(s *socket.Socket) {
 	s.Send(appendError(nil, r.code, r.reason))
-	s.Close(r.code, r.reason)
+	s.CloseFor(r.cause(), r.code, r.reason)
+}
+
+// cause returns the reason as an operator sees it.
+func (r refusal) cause() protocol.CloseReason {
+	switch r.code {
+	case codeUnknownApp:
+		return protocol.CloseReason(protocol.BadToken)
+	case codeDisabled, codeUnauthorized:
+		return protocol.CloseReason(protocol.Forbidden)
+	case codeOverCapacity:
+		return protocol.CloseReason(protocol.Overloaded)
+	case codeReconnect:
+		return protocol.ClosedToReconnect
+	}
+	return protocol.ClosedProtocolError
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pushd/pushd/edge/api"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -164,6 +165,7 @@ func (r *request) publish(b *batch) (infos []object, err error) {
 	}
 	r.app.triggered.Add(published)
 	r.publishing.Published.Add(published)
+	users.CountPublished(ctx, int(published))
 	switch {
 	case failure == nil:
 		return infos, nil

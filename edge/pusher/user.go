@@ -42,6 +42,7 @@ func (c *client) signIn(a *arguments) {
 			return
 		}
 		c.user = u
+		c.socket.Session().SignedIn()
 		c.app.registry.signIn(c, u.id)
 		c.socket.Send(success)
 		if u.watchlist != nil {
@@ -98,6 +99,7 @@ func (u *user) leave() {
 func (c *client) terminate(id string) {
 	if c.user == nil || c.user.id == id {
 		c.socket.Session().UnsubscribeAll() // without a grace period: the client will not reconnect
+		c.socket.Session().Conn().UserDisconnected(protocol.CloseReason(protocol.Disconnected))
 		c.close(codeUnauthorized, "the application has terminated this user's connections")
 	}
 }

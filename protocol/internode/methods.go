@@ -47,6 +47,7 @@ const (
 	Floor          uint8 = 219 // data that needs a peer protocol version is about to be stored
 	Reach          uint8 = 220 // which live nodes the called node cannot call
 	Rejections     uint8 = 236 // the requests that the called node has refused lately
+	Users          uint8 = 237 // what the called node remembers of its users
 	Repair         uint8 = 240 // rebuild a replica
 	Pusher         uint8 = 244 // a query about the called node's Pusher connections
 	PusherRecord   uint8 = 245 // like RecordPresence, for Pusher webhooks

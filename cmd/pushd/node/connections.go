@@ -51,21 +51,30 @@ func askEach[T any](ctx context.Context, n *Node, of []cluster.Node, method uint
 	return missing, nil
 }
 
-// Connections lists the connections of all nodes, or of one.
-func (a clientsAPI) Connections(ctx context.Context, q protocol.ConnectionQuery) (list protocol.ConnectionList, err error) {
-	n, of := a.n, []cluster.Node{}
-	answers := map[string]protocol.ConnectionList{}
+// nodesNamed returns the node with a name or id, or all nodes for "".
+func (n *Node) nodesNamed(name string) (of []cluster.Node, err error) {
 	for _, peer := range n.gossip.Nodes() {
-		if q.Node != "" && q.Node != peer.Name && q.Node != peer.ID {
-			continue
-		}
-		of = append(of, peer)
-		if peer.ID == n.dir.NodeID {
-			answers[peer.Name] = n.edge.Connections(peer.Name, q)
+		if name == "" || name == peer.Name || name == peer.ID {
+			of = append(of, peer)
 		}
 	}
 	if len(of) == 0 {
-		return list, protocol.NoSuchNode.Errorf("there is no node %q; GET /v1/cluster lists them", q.Node[:min(len(q.Node), maxNameBytes)])
+		return nil, protocol.NoSuchNode.Errorf("there is no node %q; GET /v1/cluster lists them", name[:min(len(name), maxNameBytes)])
+	}
+	return of, nil
+}
+
+func (n *Node) isSelf(peer cluster.Node) bool { return peer.ID == n.dir.NodeID }
+
+// Connections lists the connections of all nodes, or of one.
+func (a clientsAPI) Connections(ctx context.Context, q protocol.ConnectionQuery) (list protocol.ConnectionList, err error) {
+	n, answers := a.n, map[string]protocol.ConnectionList{}
+	of, err := n.nodesNamed(q.Node)
+	if err != nil {
+		return list, err
+	}
+	if slices.ContainsFunc(of, n.isSelf) {
+		answers[n.cfg.NodeName] = n.edge.Connections(n.cfg.NodeName, q)
 	}
 	if list.Missing, err = askEach(ctx, n, of, methodConnections, q, answers); err != nil {
 		return list, err

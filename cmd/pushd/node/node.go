@@ -250,7 +250,7 @@ func (n *Node) openEdge(run context.Context) error {
 		Broker: timedBroker{n.broker, n}, Topics: clientBroker{n.broker, n}, Cluster: n.control, Clients: clientsAPI{n}, Policies: policies{n}, Presence: presenceAPI{n}, Metrics: n.telemetry.Handler, Debug: n.debugHandler(), Webhooks: webhook.Registry{Dispatcher: n.webhooks},
 		Consumers: webhook.ConsumersOf(n.webhooks),
 		Scheduler: broker.SchedulerOf(n.broker),
-		Sockets:   n.pusher.Sockets(), Routes: routes, Rejections: n.rejections, Sources: n.sources.List,
+		Sockets:   n.pusher.Sockets(), Routes: routes, Rejections: n.rejections, Users: n.users, Sources: n.sources.List,
 		Docs: docs.Handler(), Health: n, Log: n.log, Tracer: n.telemetry.Tracer(), DrainWindow: n.drainWindow, Deflate: n.cfg.WSDeflate, HTTP2Fallback: n.cfg.HTTP2Fallback, Limits: n.cfg.Limits,
 		Auth: auth, Revocations: n.revocations, Secret: func() []byte { return n.catalog.Current().CursorKey }, TicketTime: n.cfg.TicketTime, Origins: n.cfg.AllowOrigin, AnyHost: n.cfg.InsecureNoAuth, Proxies: n.proxies,
 	})

@@ -27,6 +27,7 @@ const (
 	methodDisconnect   = internode.Disconnect
 	methodStats        = internode.Stats
 	methodRejections   = internode.Rejections
+	methodUsers        = internode.Users
 	methodPusher       = internode.Pusher
 	methodPusherRecord = internode.PusherRecord
 )
@@ -51,6 +52,7 @@ func (n *Node) answers() map[uint8]peer.Handler {
 		methodDisconnect:  func(_ context.Context, _ string, req []byte) ([]byte, error) { return nil, n.disconnect(string(req)) },
 		methodStats:       func(_ context.Context, _ string, req []byte) ([]byte, error) { return n.serveStats(req) },
 		methodRejections:  n.serveRejections,
+		methodUsers:       n.serveUsers,
 	}
 	maps.Copy(all, n.control.Handlers())
 	delegate(all, n.broker.ServeCall, broker.Methods()...)

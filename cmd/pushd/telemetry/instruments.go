@@ -115,6 +115,7 @@ var instruments = []instrument{
 		return map[string]uint64{"subscriber": r.Broker.DroppedForSubscribers, "peer": r.Broker.DroppedForPeers}
 	}),
 	counters("pushd.event.delivered", "{event}", "Events and gaps written to clients, by encoding.", "encoding", func(r *Reading) map[string]uint64 { return r.Edge.Delivered }),
+	counters("pushd.subscriber.gaps", "{gap}", "Gaps written to subscribers, by reason: ranges of events that they can no longer get.", "reason", func(r *Reading) map[string]uint64 { return r.Edge.Gaps }),
 
 	gauge("pushd.connections", "{connection}", "Open client connections.", func(r *Reading) int64 { return r.Edge.Connections }),
 	gauge("pushd.loop.connections", "{connection}", "Connections that event loops serve; net/http serves the others.", func(r *Reading) int64 { return r.Edge.LoopConnections }),

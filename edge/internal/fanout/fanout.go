@@ -3,7 +3,6 @@ package fanout
 import (
 	"context"
 	"hash/maphash"
-	"sync/atomic"
 
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/metrics"
@@ -28,13 +27,6 @@ type Fanout struct {
 	bufs    [][]byte // the buffers of one write
 	items   []byte   // encoded events of an own reader
 	ends    []int    // where each of them ends
-}
-
-// tally counts one turn's deliveries in one encoding, so that loops do not contend for total.
-type tally struct {
-	name  string
-	count uint64
-	total *atomic.Uint64
 }
 
 // New returns the fan-out of a loop. Its jobs stop waiting when running is canceled.
@@ -69,16 +61,6 @@ func (f *Fanout) Turn() (more bool) {
 		}
 	}
 	return f.small.len()+f.bulk.len()+f.own.len()+f.pages.waiting.len() > 0
-}
-
-func (f *Fanout) delivered(name string, count int) {
-	for i := range f.tallies {
-		if t := &f.tallies[i]; t.name == name {
-			t.count += uint64(count)
-			return
-		}
-	}
-	f.tallies = append(f.tallies, tally{name, uint64(count), f.metrics.Delivered.With(name)})
 }
 
 // hash returns a hash of a cursor. Equal hashes are taken for equal cursors.

@@ -60,7 +60,7 @@ func TestASmallPageOvertakesLargeOnes(t *testing.T) {
 	h := newRig(t)
 	var polls []*subscriber
 	for i, size := range append(slices.Repeat([]int{pageBytesPerTurn}, 5), 1) {
-		s := &subscriber{rig: h}
+		s := &subscriber{rig: h, Client: h.Dial()}
 		r, _ := h.fanout.source.Open(Read{Selectors: edgetest.Topics(fmt.Sprint(i))}, Start{}, false)
 		h.Publish(fmt.Sprint(i), strings.Repeat("x", size))
 		h.fanout.ReadPage(r, loop.ID{}, s)

@@ -202,8 +202,8 @@ func (o *ownReader) write() bool {
 			taken--
 		}
 	}
+	f.delivered(c, v.Encoder.Name(), g.items[:taken])
 	o.sub.toldCursor = f.hash(g.written(taken))
-	f.delivered(v.Encoder.Name(), taken)
 	c.Queue(bytes.Clone(b[n:end]))
 	if c.Backlog() == 0 {
 		return true

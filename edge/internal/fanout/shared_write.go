@@ -20,20 +20,21 @@ func (r *sharedReader) visit(s *Subscription, c *loop.Conn) {
 		r.detach(s, s.seq)
 		return
 	}
-	f, v, size, items := r.fanout, s.Sink.Format(), 0, 0
+	f, v, size := r.fanout, s.Sink.Format(), 0
 	f.bufs = f.bufs[:0]
 	for _, k := range r.chunksFrom(s.seq) {
 		e := encodeFor(c, k, v)
 		f.bufs = append(f.bufs, e.Bytes)
 		size += len(e.Bytes)
-		items += len(k.Items)
 	}
 	switch n, err := c.Write(f.bufs); {
 	case err != nil:
 	case n < size:
 		c.Queue(r.stall(s, v, n))
 	default:
-		f.delivered(v.Encoder.Name(), items)
+		for _, k := range r.chunksFrom(s.seq) {
+			f.deliveredChunk(c, v.Encoder.Name(), k)
+		}
 		s.seq, s.toldCursor = r.nextSeq(), r.cursorHash
 	}
 }
@@ -49,7 +50,7 @@ func (r *sharedReader) stall(s *Subscription, v encoding.Options, n int) (rest [
 	e := encodeFor(c, k, v) // call it once, because not every encoding is kept
 	for n >= len(e.Bytes) {
 		n -= len(e.Bytes)
-		items += len(k.Items)
+		f.deliveredChunk(c, v.Encoder.Name(), k)
 		at++
 		k = r.chunks[at]
 		e = encodeFor(c, k, v)
@@ -67,6 +68,6 @@ func (r *sharedReader) stall(s *Subscription, v encoding.Options, n int) (rest [
 			items++
 		}
 	}
-	f.delivered(v.Encoder.Name(), items)
+	f.delivered(c, v.Encoder.Name(), k.Items[:items])
 	return e.Bytes[n:end]
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/edge/netpoll"
+	"github.com/pushd/pushd/protocol"
 )
 
 // ending is how far a connection is on its way to being closed (RFC 9113 §6.8).
@@ -89,7 +90,17 @@ func (c *conn) fail(code http2.ErrCode) {
 	if code == http2.ErrCodeEnhanceYourCalm {
 		c.countFlood()
 	}
+	c.blame(protocol.ClosedProtocolError)
 	c.close(code)
+}
+
+// blame records why the node is about to end the streams.
+func (c *conn) blame(reason protocol.CloseReason) {
+	for _, s := range c.streams {
+		if s.raw != nil {
+			s.raw.UserDisconnected(reason)
+		}
+	}
 }
 
 // close ends the connection and its streams.
@@ -140,6 +151,7 @@ func (c *conn) expired() {
 		c.raw.ExpireAfter(c.patience())
 	case c.raw.Backlog() > 0:
 		o.Metrics.Reached.Add(limits.Stall)
+		c.blame(protocol.ClosedTooSlow)
 		c.raw.Close()
 	case c.ending == warned:
 		c.stopAccepting()

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/net/http2"
 
 	"github.com/pushd/pushd/edge/netpoll"
+	"github.com/pushd/pushd/protocol"
 )
 
 var (
@@ -48,6 +49,7 @@ func (s *stream) writable() bool {
 // wait returns the error of a write that cannot continue now.
 func (s *stream) wait() error {
 	if !s.wantsWrite && s.conn.hasTooMuchUnsent() {
+		s.raw.UserDisconnected(protocol.CloseReason(protocol.Overloaded))
 		return errNoMemory
 	}
 	s.notify() // it may only have used up its turn

@@ -20,6 +20,7 @@ type Conn struct {
 	server    *Server
 	conn      *loop.Conn
 	exchange  *exchange // nil: no handler runs, and no body is incomplete
+	peer      string    // see senderOf
 	pending   bool      // see Defer
 	waiting   bool      // see Request.Await
 	partial   bool      // the start of a request is buffered

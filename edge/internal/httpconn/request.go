@@ -25,6 +25,7 @@ type Request struct {
 
 	responder Responder
 	response  *http1.Response
+	counted   bool
 }
 
 // NewRequest returns the connection's current request.

@@ -4,6 +4,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/edge/schedule"
@@ -25,6 +26,7 @@ type Conn struct {
 	admitted bool     // see Admit
 	cost     uint16   // bytes charged for the connection itself
 	retained int32    // see Retain
+	user     users.Link
 }
 
 // ID returns the connection's ID.

@@ -9,12 +9,13 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/edge/schedule"
 )
 
-// Options configure a [Group]. All fields except NoEpoll and MemoryBytes are required.
+// Options configure a [Group]. All fields except NoEpoll, Users and MemoryBytes are required.
 type Options struct {
 	Loops   int  // loops per kind of poller
 	NoEpoll bool // serve sockets with goroutines
@@ -22,6 +23,7 @@ type Options struct {
 	Limiter *limits.Conns      // is told when a connection ends
 	Tasks   *sync.WaitGroup    // counts the goroutines of jobs
 	Worker  func(*Loop) Worker // creates the higher layers of a new loop
+	Users   *users.Table
 
 	MemoryBytes int // the limit of [Memory]; 0: half of the Go runtime's memory limit, if it has one
 }

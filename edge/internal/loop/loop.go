@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/edge/internal/admission"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/edge/schedule"
 )
@@ -31,6 +32,7 @@ type Loop struct {
 	poll   netpoll.Poller
 	inbox  schedule.Inbox
 	timers schedule.Timers
+	users  users.Tally
 
 	disk      diskJobs
 	clients   map[ID]*admission.Client // of running jobs
@@ -61,7 +63,7 @@ func New(g *Group, p netpoll.Poller) *Loop {
 	l := &Loop{
 		Budget: newBudget(&g.Memory), group: g, poll: p, inbox: schedule.Inbox{Wake: p.Wake}, timers: schedule.Timers{Began: now, Now: now},
 		buf: make([]byte, ReadBuffer), done: make(chan struct{}), reclaimer: reclaimer{messages: map[*Conn]unfinished{}},
-		clients: map[ID]*admission.Client{},
+		clients: map[ID]*admission.Client{}, users: users.Tally{Table: g.options.Users},
 	}
 	l.worker = g.options.Worker(l)
 	return l
@@ -123,6 +125,7 @@ func (l *Loop) Turn() {
 	l.inbox.Each(l.runTask)
 	l.more = l.worker.Turn() || len(l.notified) > 0
 	l.Budget.chargeEncrypted(l.poll)
+	l.users.Flush(l.Now())
 }
 
 // deadline returns how long the loop may sleep: not at all if there is work, until

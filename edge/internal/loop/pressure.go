@@ -143,6 +143,7 @@ func shedBacklog(c *Conn) {
 // shed closes a connection to free its memory.
 func (m *Memory) shed(c *Conn) {
 	m.reached.Add(1)
+	c.UserDisconnected(protocol.CloseReason(protocol.Overloaded))
 	c.Close()
 }
 

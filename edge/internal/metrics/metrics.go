@@ -24,6 +24,7 @@ type Counters struct {
 	Reached          limits.Reached
 
 	Delivered Labeled // events and gaps, by encoding
+	Gaps      Labeled // by reason
 	Closes    Labeled // see Closed
 	Refusals  Labeled // see Refused
 

@@ -74,7 +74,10 @@ func (l *Rejections) Add(a Attempt, e *protocol.Error) {
 		Topic: excerpt(a.Topic, maxNameBytes), Sub: excerpt(a.Sub, maxNameBytes), Source: excerpt(a.Source, maxNameBytes),
 	}
 	from := client{sub: key.Sub, code: e.Code}
-	if from.sub == "" {
+	switch {
+	case e.Code == protocol.TokenExpired: // a client that polls gets one whenever its token expires
+		from.sub = ""
+	case from.sub == "":
 		from.addr = a.Addr
 	}
 	l.mu.Lock()

@@ -86,3 +86,14 @@ func BenchmarkRejectionFlood(b *testing.B) {
 		l.Add(Attempt{Topic: topic, Sub: "ann"}, protocol.Forbidden.Errorf("the permission sub for %q is missing", topic))
 	}
 }
+
+func TestExpiredTokensOfManyUsersDisplaceOnlyEachOther(t *testing.T) {
+	var l Rejections
+	l.Add(Attempt{Sub: "ann"}, protocol.Forbidden.Errorf("no"))
+	for i := range 2 * maxRejections {
+		l.Add(Attempt{Sub: fmt.Sprint("u", i)}, protocol.TokenExpired.Errorf("expired"))
+	}
+	if list := l.List("n1"); list[len(list)-1].Sub != "ann" {
+		t.Errorf("got the oldest rejection %v, want ann's", list[len(list)-1])
+	}
+}

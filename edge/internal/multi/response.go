@@ -10,6 +10,7 @@ import (
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/session"
 	"github.com/pushd/pushd/edge/internal/sse"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/query"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -37,6 +38,7 @@ func Serve(h *session.Hub, r *httpconn.Request) {
 	s := &response{framing: framing{q.sse}, conn: r.Conn, opening: len(q.reads), due: !q.sse && q.wait == 0, chunked: r.ProtoMajor == 1 && r.ProtoMinor > 0}
 	s.last = r.Close || q.sse || !s.chunked
 	h.Start(s, r.Conn.Raw(), r.Principal)
+	r.Count("", s.transport())
 	if err := s.session.Admit(); err != nil {
 		r.Refuse(err)
 		return
@@ -70,7 +72,21 @@ func (s *response) begin(r *httpconn.Request) {
 	if s.chunked {
 		w.Fields.Set("Transfer-Encoding", "chunked")
 	}
+	if !s.due {
+		c.UserConnected()
+	}
 	c.Send(w.Bytes())
+}
+
+// transport returns the kind of a request that has just arrived.
+func (s *response) transport() users.Transport {
+	switch {
+	case s.sse:
+		return users.SSE
+	case s.due:
+		return users.Poll
+	}
+	return users.LongPoll
 }
 
 func (s *response) subscribe(id *uint64, text string) (*query.Query, error) {

@@ -38,7 +38,7 @@ func (plain) Command(s *socket.Socket, text bool, data []byte) (rest []byte, don
 func (plain) Notify(s *socket.Socket, n socket.Notice) {
 	if n.Err != nil {
 		e := api.ErrorOf(n.Err)
-		s.Close(plainClose(e), e.Detail)
+		s.CloseFor(protocol.CloseReason(e.Code), plainClose(e), e.Detail)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/pushd/pushd/edge/internal/httpconn"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/session"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/query"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -65,10 +66,11 @@ func Serve(h *session.Hub, z *compress.Compressor, r *httpconn.Request, q *query
 	}
 	p.patient = q.Start.Kind == wire.StartCursor && q.Wait >= endedDelay
 	h.Start(p, c, r.Principal)
-	mode := session.Once
+	mode, over := session.Once, users.Poll
 	if q.Wait > 0 && !p.noBody {
-		mode = session.Wait
+		mode, over = session.Wait, users.LongPoll
 	}
+	r.Count("", over)
 	permit, err := p.session.Authorize(q, mode, nil)
 	if mode == session.Once && h.IsDraining() {
 		p.closeAfter = true // so that the client connects to another node
@@ -80,6 +82,7 @@ func Serve(h *session.Hub, z *compress.Compressor, r *httpconn.Request, q *query
 		p.fail(err)
 	case mode == session.Wait:
 		c.ExpireAfter(q.Wait)
+		c.UserConnected()
 		p.session.Subscribe(permit, nil)
 	default:
 		c.ExpireAfter(loop.ResponseTimeout)
@@ -89,6 +92,7 @@ func Serve(h *session.Hub, z *compress.Compressor, r *httpconn.Request, q *query
 
 func (p *poll) Session() *session.Session { return &p.session }
 func (p *poll) Active() bool              { return p.session.Active() }
+func (p *poll) Conn() *loop.Conn          { return p.conn.Raw() }
 func (p *poll) Limit() int                { return p.limit }
 func (*poll) Name() string                { return encoding.Poll.Name() }
 func (*poll) Kind() protocol.Transport    { return protocol.TransportLongPoll }

@@ -16,6 +16,7 @@ import (
 	"github.com/pushd/pushd/edge/internal/httpconn"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/session"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -52,11 +53,13 @@ func (b *Publisher) Publish(c *httpconn.Conn, who *auth.Principal, e *Event, bod
 	p.Event.Data = bytes.Clone(body)
 	switch err := b.Hub.Publishing.Admit(who, &p); {
 	case protocol.CodeOf(err) == protocol.TooManyRequests: // the handler would count the event again
+		c.CountRequest(e.request, who, "", users.HTTP)
 		c.NewRequest(e.request, b.Errors).Refuse(err)
 		return true
 	case err != nil:
 		return false
 	}
+	c.CountRequest(e.request, who, "", users.HTTP)
 	c.Defer() // the broker has its own time limit
 	endSpan := b.Hub.Publishing.Trace(e.request, &p.Event)
 	b.outbox.Add(p, func(result *broker.Result) {
@@ -83,6 +86,7 @@ func (b *Publisher) respond(c *httpconn.Conn, e *Event, result *broker.Result) {
 		return
 	}
 	b.Hub.Metrics.Published.Add(1)
+	c.Raw().CountEvents(users.Counts{Published: 1})
 	last, connection := e.request.Close || b.Hub.IsDraining(), ""
 	switch {
 	case last:

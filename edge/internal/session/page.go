@@ -35,7 +35,10 @@ func (s *Session) History(p Permit, done func(broker.Batch, error)) {
 		done(broker.Batch{}, err)
 		return
 	}
-	s.readSettled(r, p.query, done)
+	s.readSettled(r, p.query, func(b broker.Batch, err error) {
+		s.hub.Fanout.CountSent(s.conn, b.Items)
+		done(b, err)
+	})
 }
 
 func (s *Service) openPage(p Permit) (fanout.Reader, error) {

@@ -1,7 +1,10 @@
 package session
 
 import (
+	"cmp"
+
 	"github.com/pushd/pushd/edge/api"
+	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/edge/internal/metrics"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/protocol"
@@ -15,7 +18,7 @@ func (s *Session) Reject(op protocol.Operation, topic string, err error) {
 	}
 	a := metrics.Attempt{Operation: op, Transport: s.Kind(), Topic: topic, Addr: limits.AddrOf(s.conn.Addr())}
 	if s.principal != nil { // without authentication, clients name themselves
-		a.Sub = s.ClientName()
+		a.Sub = cmp.Or(s.ClientName(), auth.SubjectOf(err))
 	}
 	s.hub.Metrics.Rejections.Add(a, api.ErrorOf(err))
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/edge/internal/fanout"
 	"github.com/pushd/pushd/edge/internal/loop"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/limits"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -75,6 +76,14 @@ func (s *Session) ClientName() string {
 	return ""
 }
 
+// SignedIn moves the connection to the user that [Session.ClientName] has come to name.
+func (s *Session) SignedIn() {
+	id, named := users.Of(s.principal, s.ClientName())
+	if named {
+		s.conn.UserSignedIn(id)
+	}
+}
+
 // Admit counts the client against the node's limit of readers.
 func (s *Session) Admit() error {
 	h := s.hub
@@ -96,6 +105,7 @@ func (s *Session) Admit() error {
 func (s *Session) Handle(e loop.Event) bool {
 	switch {
 	case e == loop.Released:
+		s.conn.UserDisconnected(protocol.ClosedByClient) // unless the node has given its own reason
 		s.StopReading()
 	case e == loop.EOF, e == loop.Deadline && s.opening():
 		s.conn.Close()
@@ -104,6 +114,7 @@ func (s *Session) Handle(e loop.Event) bool {
 	case e == loop.Deadline && s.pager() == nil && s.conn.Stalled(s.hub.Limits.StallTimeout):
 		s.hub.Metrics.Reached.Add(limits.Stall)
 		s.hub.Metrics.Closed(wire.CloseTooSlow)
+		s.conn.UserDisconnected(protocol.ClosedTooSlow)
 		s.conn.Close() // without a notice, which would not arrive either
 	case e == loop.Flushed:
 		s.takeTurns()
@@ -127,6 +138,7 @@ func (s *Session) ExpireAfter(d time.Duration) {
 func (s *Session) Disconnect(r Reason) {
 	switch {
 	case !s.opening():
+		s.conn.UserDisconnected(r.closeReason())
 		s.transport().Disconnect(r)
 	case r != Draining: // the transport checks for a drain when it accepts the request
 		s.conn.Close()

@@ -184,6 +184,15 @@ func (s *Session) Topics(yield func(protocol.Selector) bool) {
 	}
 }
 
+// Filters iterates over the topics and filters of the subscriptions that have one.
+func (s *Session) Filters(yield func([]protocol.Selector, *protocol.Filter) bool) {
+	for sub := range s.all {
+		if read := sub.Read(); read.Filter != nil && !yield(read.Selectors, read.Filter) {
+			return
+		}
+	}
+}
+
 // all iterates over the subscriptions. The loop's body may end any of them.
 func (s *Session) all(yield func(*subscription) bool) {
 	for sub := s.subscriptions; sub != nil; sub = sub.next {

@@ -83,6 +83,7 @@ func (s *Session) Refresh(token string, done func(wire.TokenTime, error)) {
 func (s *Session) renew(p *auth.Principal) {
 	old := s.principal
 	s.setPrincipal(p)
+	s.SignedIn()
 	for sub := range s.all {
 		if err := sub.reauthorize(old); err != nil {
 			sub.Fail(err)

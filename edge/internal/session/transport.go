@@ -76,3 +76,11 @@ func (r Reason) Err() error {
 	}
 	return auth.ErrRevoked()
 }
+
+// closeReason returns the reason as an operator sees it.
+func (r Reason) closeReason() protocol.CloseReason {
+	if r == PermissionsChanged {
+		return protocol.ClosedPermissionsChanged
+	}
+	return protocol.CloseReason(protocol.CodeOf(r.Err()))
+}

@@ -108,6 +108,7 @@ func (s link) message(op ws.OpCode, compressed bool, data []byte) (err error) {
 	if p, ok := s.protocol.(Batcher); ok {
 		count = p.Count(text, data)
 	}
+	s.conn().CountCommands(count)
 	if err := s.mayCommand(count); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/pushd/pushd/edge/http1"
 	"github.com/pushd/pushd/edge/internal/httpconn"
 	"github.com/pushd/pushd/edge/internal/session"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/query"
 	"github.com/pushd/pushd/edge/websocket"
 	"github.com/pushd/pushd/protocol"
@@ -98,6 +99,7 @@ func serve(h *session.Hub, e Endpoint, r *httpconn.Request, deflate bool) error 
 	}
 	s.work = &work{request: r, subprotocol: name}
 	h.Start(s, r.Conn.Raw(), r.Principal)
+	r.Count(s.session.ClientName(), users.WebSocket)
 	var permit session.Permit
 	if q != nil {
 		if permit, err = s.session.Authorize(q, session.Stream, nil); err != nil {
@@ -119,6 +121,7 @@ func serve(h *session.Hub, e Endpoint, r *httpconn.Request, deflate bool) error 
 func (s link) accept(greet func()) {
 	c, w := s.conn(), s.work
 	s.phase, s.work, c.Since = open, nil, uint32(c.Loop().Now().Unix())
+	c.UserConnected()
 	c.Cork(func() {
 		c.Send(appendUpgrade(make([]byte, 0, 256), w.request.Header, w.subprotocol, s.window))
 		s.notify(Notice{Kind: Opened})

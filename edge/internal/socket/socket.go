@@ -1,9 +1,12 @@
 package socket
 
 import (
+	"cmp"
+
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/session"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/query"
 	"github.com/pushd/pushd/edge/websocket"
 	"github.com/pushd/pushd/protocol"
@@ -47,9 +50,7 @@ func (s *Socket) Send(frames []byte) {
 
 // Close starts the closing handshake. The protocol translates the code.
 func (s *Socket) Close(code wire.CloseCode, reason string) {
-	if s.phase == open {
-		s.sendClose(s.protocol.CloseCode(code), reason)
-	}
+	s.CloseFor(cmp.Or(closeReasons[code], protocol.ClosedProtocolError), code, reason)
 }
 
 // sendClose sends a close frame and waits for the client's. Code 0 means a frame without
@@ -100,6 +101,7 @@ func (s *Socket) Publish(id *uint64, p protocol.Publish) (done bool) {
 		s.work.publishBytes -= size
 		if r.Err == nil {
 			s.session.Hub().Metrics.Published.Add(1)
+			s.conn().CountEvents(users.Counts{Published: 1})
 		} else if s.phase == open {
 			s.session.Reject(protocol.OperationPublish, topic, r.Err)
 		}

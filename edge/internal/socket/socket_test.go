@@ -90,7 +90,7 @@ func TestTheCountOfCommandsBeginsAnewEachSecond(t *testing.T) {
 }
 
 func TestAnIdleSocketStaysSmall(t *testing.T) {
-	if n := reflect.TypeFor[Socket]().Size() + reflect.TypeFor[loop.Conn]().Size(); n > 136 {
-		t.Errorf("got %d bytes, want at most 136: state that is not always needed belongs into work", n)
+	if n := reflect.TypeFor[Socket]().Size() + reflect.TypeFor[loop.Conn]().Size(); n > 152 {
+		t.Errorf("got %d bytes, want at most 152: state that is not always needed belongs into work", n)
 	}
 }

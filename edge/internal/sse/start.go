@@ -78,6 +78,7 @@ func (s *stream) begin(first []byte) {
 	if start := len(out); len(first) > 0 {
 		out = s.chunk(append(out, first...), start)
 	}
+	c.UserConnected()
 	c.Send(out)
 	s.rearm()
 	if s.session.Hub().IsDraining() {
@@ -143,8 +144,7 @@ func (s *stream) subscribeLate() {
 		signStart(s.session.Hub().Service, u.query)
 		s.session.Subscribe(u.permit, nil)
 	case s.waited() >= StartTimeout:
-		s.send(refusal(givenStart(u.query), retryAfter, err))
-		s.Finish()
+		s.fail(err, refusal(givenStart(u.query), retryAfter, err))
 	}
 }
 
@@ -157,7 +157,6 @@ func (s *stream) subscribedLate(sub session.Subscribed, err error) {
 		s.Finish() // the reconnect gets 204
 	case protocol.CodeOf(err) == protocol.NoLeader && s.waited() < StartTimeout:
 	default:
-		s.send(refusal(startCursor(s.session.Hub().Service, sub.Query, s.session.Principal()), retryAfter, err))
-		s.Finish()
+		s.fail(err, refusal(startCursor(s.session.Hub().Service, sub.Query, s.session.Principal()), retryAfter, err))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/pushd/pushd/edge/internal/httpconn"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/edge/internal/session"
+	"github.com/pushd/pushd/edge/internal/users"
 	"github.com/pushd/pushd/edge/query"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -35,6 +36,7 @@ func Serve(h *session.Hub, r *httpconn.Request, q *query.Query) {
 		r.Refuse(err)
 		return
 	}
+	r.Count("", users.SSE)
 	if r.Method == http.MethodHead {
 		SetStreamHeaders(r.Writer().Fields)
 		r.Respond()
@@ -111,7 +113,13 @@ func (s *stream) TokenExpiring(left wire.TokenTime) {
 }
 
 func (s *stream) Failed(_ *uint64, _ []protocol.Selector, err error) {
-	s.send(appendError(nil, err))
+	s.fail(err, appendError(nil, err))
+}
+
+// fail ends the stream with the blocks that tell of an error.
+func (s *stream) fail(err error, blocks []byte) {
+	s.session.Conn().UserDisconnected(protocol.CloseReason(api.ErrorOf(err).Code))
+	s.send(blocks)
 	s.Finish()
 }
 
@@ -127,8 +135,9 @@ func (s *stream) Disconnect(r session.Reason) {
 	s.Finish()
 }
 
-// Finish ends the response.
+// Finish ends the response. Unless a reason was given before, the topics have ended.
 func (s *stream) Finish() {
+	s.session.Conn().UserDisconnected(protocol.ClosedEnded)
 	if s.chunked {
 		s.session.Conn().Send([]byte(lastChunk))
 	}

@@ -185,7 +185,7 @@ func (s *Service) receive(w http.ResponseWriter, r *http.Request, p *api.Publish
 	if err != nil {
 		return none, errorForProvider(err)
 	}
-	p.Published.Add(1)
+	p.CountPublished(r)
 	return done, nil
 }
 
