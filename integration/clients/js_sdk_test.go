@@ -5,9 +5,13 @@ package clients
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"log"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -65,6 +69,47 @@ func TestTheJavaScriptSDKHoldsOnlyPublishesThatCouldBeMissed(t *testing.T) {
 
 func TestTheJavaScriptSDKsStateTellsTheTruth(t *testing.T) {
 	harness.MustRunIn(t, sdkProject(t), "node", "truth.mjs")
+}
+
+func TestTheJavaScriptSDKWorksThroughReactiveProxies(t *testing.T) {
+	dir, node := sdkProject(t), harness.StartNode(t, "n1")
+	harness.MustRunIn(t, dir, "node", "reactive.mjs", node.URL(""))
+}
+
+func TestAVuePageReceivesEventsWithoutWebSockets(t *testing.T) {
+	dir, node := sdkProject(t), harness.StartNode(t, "n1")
+	script := harness.MustRunIn(t, dir, "node_modules/.bin/esbuild", "vue-page.mjs", "--bundle", "--global-name=page", "--log-level=error")
+	target, err := url.Parse(node.URL(""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	forward := httputil.NewSingleHostReverseProxy(target)
+	forward.ErrorLog = log.New(io.Discard, "", 0) // the client aborts the streams that it replaces
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Header.Get("Upgrade") != "":
+			http.Error(w, "no WebSockets", http.StatusForbidden)
+		case strings.HasPrefix(r.URL.Path, "/v1/"):
+			forward.ServeHTTP(w, r)
+		case r.URL.Path == "/page.js":
+			_, _ = fmt.Fprint(w, script)
+		default:
+			_, _ = fmt.Fprint(w, `<!doctype html><meta charset="utf-8"><body><script src="/page.js"></script>`)
+		}
+	}))
+	defer site.Close()
+	defer site.CloseClientConnections()
+	tab := browser.Start(t).OpenPage(t, site.URL)
+	wantPageShows(t, tab, "closed with []")
+	for _, step := range []struct{ call, want string }{
+		{`join("first")`, "open with [first by sse]"},
+		{`join("second")`, "open with [first by sse, second by sse]"},
+		{`refreshAndPublish("first")`, "open with [first by sse, second by sse, first by sse]"},
+		{`leave()`, "closed with [first"},
+	} {
+		evaluated(t, tab, "page.app."+step.call+`.then(() => "")`)
+		wantPageShows(t, tab, step.want)
+	}
 }
 
 func TestTheJavaScriptSDKSendsAUserAgent(t *testing.T) {

@@ -97,7 +97,7 @@ export class Barrier {
    * Precedes each attempt of a publish. If it gets a token at last, the subscriptions that lacked one go first.
    * @param {Tokens} tokens of the publish @returns {Promise<void> | undefined}
    */
-  beforeAttempt(tokens) { return this.tokenless.size && tokens === this.client.tokens ? this.awaitTokenless(tokens) : undefined; }
+  beforeAttempt(tokens) { return this.tokenless.size && !tokens.closed ? this.awaitTokenless(tokens) : undefined; }
 
   /** @param {Tokens} tokens */
   async awaitTokenless(tokens) {

@@ -10,7 +10,7 @@ import { Barriers } from "./barrier.js";
 import { Publication, batchItem, batchRequest } from "./publication.js";
 import { confirmSchedule } from "./schedule.js";
 import { SIGNATURES } from "./signatures.js";
-import { PushdError, mayHaveActed, newID, onAbort, query, replyError, sleep } from "./wire.js";
+import { PushdError, Unproxied, mayHaveActed, newID, onAbort, query, replyError, sleep } from "./wire.js";
 
 /** @import { Client, Published, PublishOptions, Scheduled, ScheduleOptions } from "./pushd.js" */
 /** @import { Socket } from "./socket.js" */
@@ -52,7 +52,7 @@ export class Publisher {
   publish(event) {
     return this.admit(() => {
       const open = this.tails.get(event.topic)?.queue, ephemeral = event.ack === "none";
-      if (open && !open.finished && open.tokens === this.client.tokens) return open.add(event, this.barriers.wait(ephemeral));
+      if (open && !open.finished && !open.tokens.closed) return open.add(event, this.barriers.wait(ephemeral));
       const queue = new TopicQueue(this.client), result = queue.add(event);
       this.inTurn([event.topic], ephemeral, () => queue.drain(), queue);
       return result;
@@ -132,7 +132,7 @@ export class Publisher {
   inTurn(topics, ephemeral, work, queue) {
     const start = () => {
       const result = Promise.all([this.barriers.wait(ephemeral), ...topics.map((topic) => this.tails.get(topic)?.done)]).then(work);
-      const release = () => { for (const topic of topics) if (this.tails.get(topic) === tail) this.tails.delete(topic); };
+      const release = () => { for (const topic of topics) if (this.tails.get(topic)?.done === tail.done) this.tails.delete(topic); };
       const tail = { done: result.then(release, release), queue };
       for (const topic of topics) this.tails.set(topic, tail);
       return result;
@@ -142,7 +142,7 @@ export class Publisher {
 }
 
 /** Consecutive publishes to one topic. */
-export class TopicQueue {
+export class TopicQueue extends Unproxied {
   /** @type {Pending[]} */
   waiting = [];
   finished = false;
@@ -154,6 +154,7 @@ export class TopicQueue {
 
   /** @param {Client} client */
   constructor(client) {
+    super();
     this.client = client;
     this.tokens = client.tokens;
   }
@@ -206,7 +207,7 @@ export class TopicQueue {
   socketFor({ event, failures, alone, held }) {
     const { client } = this;
     if (failures || alone || held || !event.batchable || client.options.fetch || this.unsettled > MAX_BATCH_EVENTS) return undefined;
-    return [...client.sockets].find((socket) => socket.tokens === this.tokens && socket.carries(event));
+    return [...client.sockets].find((socket) => socket.tokens.key === this.tokens.key && socket.carries(event));
   }
 
   /** Sends the leading ephemeral events, and those that follow meanwhile, until all have a reply. @param {Socket} socket */

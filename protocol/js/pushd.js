@@ -165,6 +165,8 @@ export class Client {
   hasShared = false; // so a proxy's refusal of a shared request is an outage
   /** @internal */
   exclusive = false; // the last node unsubscribes only by topic, so subscriptions to one topic need separate WebSockets
+  /** @internal @type {{since?: number} | undefined} set once a WebSocket has worked, with the time of the first stall after that */
+  socketStalls;
   /** @internal @type {Tokens} */
   tokens;
   /** @internal */
@@ -313,8 +315,8 @@ export class Client {
     const { tokens } = this;
     if (!token && tokens.fetching) await tokens.fetching.catch(() => {}); // it may predate the change of permissions
     tokens.version++; // and so may overdue calls
-    if (tokens === this.tokens && token === undefined) await tokens.fetch();
-    if (tokens !== this.tokens) return; // closed meanwhile
+    if (!tokens.closed && token === undefined) await tokens.fetch();
+    if (tokens.closed) return;
     tokens.adopt(token === undefined ? tokens.token : tokens.use(token));
     for (const sub of this.subscriptions) if (!sub.socket) sub.reopen();
   }
@@ -451,7 +453,7 @@ export class Client {
   /** @internal The shared stream for a subscription; none if it would be alone. @param {Subscription} sub */
   streamFor(sub) {
     if (sub.solitary || !this.subscriptions.has(sub)) return undefined;
-    const company = [...this.subscriptions].some((other) => other !== sub && !other.closed && this.preferred(other) === this.preferred(sub));
+    const company = [...this.subscriptions].some((other) => other.key !== sub.key && !other.closed && this.preferred(other) === this.preferred(sub));
     return this.joinable(sub, sub.via) ?? (company && Date.now() >= this.unsharedUntil ? new SharedStream(this, sub) : undefined);
   }
 

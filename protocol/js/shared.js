@@ -1,5 +1,5 @@
 import { MAX_BACKLOG, MAX_SUBSCRIPTIONS, Reader } from "./socket.js";
-import { TimeLimit, asPushdError, backoff, chunks, parse, replyError, sleep } from "./wire.js";
+import { TimeLimit, Unproxied, asPushdError, backoff, chunks, parse, replyError, sleep } from "./wire.js";
 
 /** @import { Client, Transport } from "./pushd.js" */
 /** @import { Subscription } from "./subscription.js" */
@@ -24,7 +24,7 @@ const UNSHARED_MS = 600000; // before sharing is tried again after a refusal
  * An SSE stream or a series of polls that carries several subscriptions, each with its own cursor. A request cannot be
  * changed, so it is replaced when subscriptions come and go. A replaced stream supplies ephemeral events until its successor is open.
  */
-export class SharedStream {
+export class SharedStream extends Unproxied {
   /** @type {Map<Reader, string>} the cursor after what each reader has received */
   cursors = new Map();
   /** @type {Exchange | undefined} */
@@ -37,6 +37,7 @@ export class SharedStream {
 
   /** @param {Client} client @param {Subscription} first */
   constructor(client, first) {
+    super();
     this.client = client;
     this.via = first.via;
     this.pollMs = first.pollMs;

@@ -1,4 +1,4 @@
-import { PushdError, UPLOAD_BYTES_PER_MS, USER_AGENT, parse, replyError, startTimer, toBase64 } from "./wire.js";
+import { PushdError, UPLOAD_BYTES_PER_MS, USER_AGENT, Unproxied, parse, replyError, startTimer, toBase64 } from "./wire.js";
 
 /** @import { Publication } from "./publication.js" */
 /** @import { Client, Published } from "./pushd.js" */
@@ -38,7 +38,7 @@ export class Reader {
 }
 
 /** One WebSocket, shared by subscriptions. Every command is answered, so silence behind one means that the connection is dead. */
-export class Socket {
+export class Socket extends Unproxied {
   /** @type {{max_message_bytes: number, max_commands_per_second: number} | undefined} older nodes send none */
   hello;
   /** @type {Map<number, (reply: any) => void>} what to do with the reply to a command, by its id */
@@ -51,6 +51,7 @@ export class Socket {
 
   /** @param {Client} client */
   constructor(client) {
+    super();
     this.client = client;
     this.tokens = client.tokens;
     this.base = client.base;
@@ -94,7 +95,7 @@ export class Socket {
   /** A subscription that has not failed also takes a socket to another node than the client's. @param {Subscription} sub */
   takes(sub) {
     const { client, hello } = this;
-    return this.tokens === client.tokens && (this.base === client.base || hello && !sub.failures) && (!this.ws || this.token === client.token) &&
+    return !this.tokens.closed && (this.base === client.base || hello && !sub.failures) && (!this.ws || this.token === client.token) &&
       this.readers.size < MAX_SUBSCRIPTIONS && (hello || !client.exclusive && !this.heard || !this.overlaps(sub));
   }
 
@@ -152,7 +153,7 @@ export class Socket {
 
   /** Sends a member's current info or status. Under a rate limit, the last value is sent later. @param {Subscription} sub @param {"info"|"status"} field */
   updateMember(sub, field) {
-    const reader = [...this.readers.values()].find((r) => r.sub === sub);
+    const reader = [...this.readers.values()].find((r) => r.sub.key === sub.key);
     if (!reader) return; // the next subscribe has the value
     for (const topic of sub.topics) {
       this.send({ presence: { sub: reader.id, topic, [field]: sub.options.presence?.[field], limit: 1 } }, ({ error }) => {

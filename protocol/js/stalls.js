@@ -5,19 +5,16 @@
 
 const STALL_GRACE_MS = 60000;
 
-/** @type {WeakMap<Client, {since?: number}>} the clients whose WebSocket has worked, with the time of the first stall after that */
-const socketStalls = new WeakMap();
-
 /** @param {Client} client */
-export function socketWorked(client) { socketStalls.set(client, {}); }
+export function socketWorked(client) { client.socketStalls = {}; }
 
 /** Records a stalled attempt, and returns whether it is too early to suspect the transport. @param {Client} client */
 export function tolerateStall(client) {
-  const stalls = socketStalls.get(client);
+  const stalls = client.socketStalls;
   if (!stalls) return false;
   stalls.since ??= Date.now();
   return Math.abs(Date.now() - stalls.since) < STALL_GRACE_MS;
 }
 
 /** Plain requests fail too, so the stalls so far say nothing about WebSockets. @param {Client} client */
-export function forgetStalls(client) { delete socketStalls.get(client)?.since; }
+export function forgetStalls(client) { delete client.socketStalls?.since; }

@@ -28,6 +28,8 @@ export class Subscription {
   /** Whether it has closed because all of its topics have ended. */
   ended = false;
   /** @internal */
+  key = Symbol(); // the same through a reactive proxy, unlike the object
+  /** @internal */
   closer = new AbortController();
   /** @internal */
   lap = new AbortController(); // ends one connection, or the pause after it

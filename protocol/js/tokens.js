@@ -17,6 +17,7 @@ export class Tokens {
   resume;
   /** @internal */
   version = 0; // counts the changes of the token, after which an overdue call's result is obsolete
+  key = Symbol(); // the same through a reactive proxy, unlike the object
   closing = new AbortController(); // stops this sign-in's workers
   doubted = false; // a node has rejected the last token in a WebSocket handshake
 
@@ -26,7 +27,10 @@ export class Tokens {
     this.token = token;
   }
 
-  get renewable() { return !!this.client.getToken && this.client.tokens === this; }
+  /** Whether client.close() has ended this sign-in. */
+  get closed() { return this.closing.signal.aborted; }
+
+  get renewable() { return !!this.client.getToken && !this.closed; }
 
   /** The token in use, fetched if there is none. @returns {Promise<string>} */
   async current() {
@@ -94,7 +98,7 @@ export class Tokens {
 
   /** @internal Continues the open WebSockets with a token. @param {string} token */
   adopt(token) {
-    if (this.client.tokens === this) for (const socket of this.client.sockets) socket.adopt(token);
+    if (!this.closed) for (const socket of this.client.sockets) socket.adopt(token);
   }
 
   /** @internal The header for a token. No node ever rejects a token that cannot be sent, so it is dropped here. @param {string} token */

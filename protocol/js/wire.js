@@ -35,6 +35,14 @@ export class PushdError extends Error {
   }
 }
 
+/**
+ * An object that Vue and Alpine never wrap in a reactive proxy, because it has a toStringTag. So it, and what it holds, can be
+ * compared by identity. An object whose state a template may show must not be one.
+ */
+export class Unproxied {
+  get [Symbol.toStringTag]() { return "Unproxied"; }
+}
+
 /** @type {WeakMap<AbortSignal, Set<() => void>>} */
 const abortHandlers = new WeakMap();
 

@@ -60,7 +60,7 @@ func InstallPackages(t *testing.T, dir string) {
 	if err := os.CopyFS(filepath.Join(modules, "@pushd", "client"), os.DirFS(ClientDir)); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{".bin", "ai", "esbuild", "react", "react-dom", "ws"} {
+	for _, name := range []string{".bin", "ai", "esbuild", "react", "react-dom", "vue", "ws"} {
 		if err := os.Symlink(filepath.Join(Packages(t), "node_modules", name), filepath.Join(modules, name)); err != nil {
 			t.Fatal(err)
 		}

@@ -1,5 +1,6 @@
 import { Barriers } from "./barrier.js";
 import { Publication } from "./publication.js";
+import { Unproxied } from "./wire.js";
 import type { Client, Published, PublishOptions, Scheduled } from "./pushd.js";
 import type { Socket } from "./socket.js";
 export type Pending = {
@@ -70,7 +71,7 @@ export declare class Publisher {
     inTurn<T>(topics: string[], ephemeral: boolean, work: () => Promise<T>, queue?: TopicQueue): Promise<T>;
 }
 /** Consecutive publishes to one topic. */
-export declare class TopicQueue {
+export declare class TopicQueue extends Unproxied {
     client: Client;
     tokens: import("./tokens.js").Tokens;
     /** @type {Pending[]} */

@@ -1,4 +1,5 @@
 import { Reader } from "./socket.js";
+import { Unproxied } from "./wire.js";
 import type { Client, Transport } from "./pushd.js";
 import type { Subscription } from "./subscription.js";
 export type Exchange = {
@@ -25,7 +26,7 @@ export type Exchange = {
  * An SSE stream or a series of polls that carries several subscriptions, each with its own cursor. A request cannot be
  * changed, so it is replaced when subscriptions come and go. A replaced stream supplies ephemeral events until its successor is open.
  */
-export declare class SharedStream {
+export declare class SharedStream extends Unproxied {
     client: Client;
     via: Transport;
     pollMs: number;

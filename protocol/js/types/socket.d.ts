@@ -1,4 +1,4 @@
-import { PushdError } from "./wire.js";
+import { PushdError, Unproxied } from "./wire.js";
 import type { Publication } from "./publication.js";
 import type { Client, Published } from "./pushd.js";
 import type { Subscription } from "./subscription.js";
@@ -22,7 +22,7 @@ export declare class Reader {
     next(): Promise<any>;
 }
 /** One WebSocket, shared by subscriptions. Every command is answered, so silence behind one means that the connection is dead. */
-export declare class Socket {
+export declare class Socket extends Unproxied {
     client: Client;
     tokens: import("./tokens.js").Tokens;
     base: string;

@@ -10,10 +10,13 @@ export declare class Tokens {
     timer: any;
     /** @type {Promise<string> | undefined} */
     fetching: Promise<string> | undefined;
+    key: symbol;
     closing: AbortController;
     doubted: boolean;
     /** @param {Client} client @param {string} token */
     constructor(client: Client, token: string);
+    /** Whether client.close() has ended this sign-in. */
+    get closed(): boolean;
     get renewable(): boolean;
     /** The token in use, fetched if there is none. @returns {Promise<string>} */
     current(): Promise<string>;

@@ -10,6 +10,13 @@ export declare class PushdError extends Error {
     get temporary(): boolean;
 }
 /**
+ * An object that Vue and Alpine never wrap in a reactive proxy, because it has a toStringTag. So it, and what it holds, can be
+ * compared by identity. An object whose state a template may show must not be one.
+ */
+export declare class Unproxied {
+    get [Symbol.toStringTag](): string;
+}
+/**
  * Calls handle when a signal aborts, until the returned function is called. Thousands of calls may share a signal, so they share one listener.
  * @param {AbortSignal|null|undefined} signal @param {() => void} handle @returns {() => void}
  */

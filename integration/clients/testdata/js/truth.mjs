@@ -4,9 +4,11 @@
 // - A subscription receives what the client publishes after it, unless it has failed first.
 // - Once the faults end, every call has settled, and every subscription has each event once or an exact gap, or has closed
 //   with an error that has a permanent cause.
+// - A history takes the same course if the client and its subscriptions are in Vue's reactive state.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "@pushd/client";
+import { reactive } from "vue";
 import { ModelNetwork } from "./model-network.mjs";
 import { newToken } from "./model-node.mjs";
 import { delay, virtualTime } from "./virtual-time.mjs";
@@ -35,6 +37,14 @@ const TOKEN_ENDPOINTS = {
   "returns a wrong token": () => oneOf(["wrong", "two\nlines"]),
 };
 
+/** @typedef {<T extends object>(object: T) => T} View how the application reaches an object of the client */
+
+/** An application that has kept the original beside the proxy, and uses both. @returns {View} */
+function sometimesReactive() {
+  let uses = 0;
+  return (object) => (++uses % 3 ? reactive(object) : object);
+}
+
 /** One subscription to a topic of its own, and what it has been told. */
 class Watch {
   /** @type {[number, number][]} ranges of offsets, from events and gaps */
@@ -56,11 +66,12 @@ class Watch {
         this.idleAt = Date.now();
       }
     };
+    this.view = history.view;
     this.topic = topic;
     this.events = node.topic(topic).events;
     /** The first offset that it must receive, as far as that is known. */
     this.owed = after === "earliest" ? 1 : Infinity;
-    this.subscription = client.subscribe(topic, {
+    this.original = client.subscribe(topic, {
       after,
       via: history.via ?? oneOf(VIAS),
       onEvent: ({ offset }) => handle(offset, offset),
@@ -75,6 +86,8 @@ class Watch {
       },
     });
   }
+
+  get subscription() { return this.view(this.original); }
 
   get label() { return `${this.topic} via ${this.subscription.via}`; }
 
@@ -114,14 +127,20 @@ class History {
   /** @type {(() => void)[]} end the callbacks that hang */
   releases = [];
 
-  /** @param {(ms: number) => Promise<void>} pass */
-  constructor(pass) {
+  /** @param {(ms: number) => Promise<void>} pass @param {View} view */
+  constructor(pass, view) {
     const { WebSocket } = this.network, observe = () => this.misbehave(0.3);
     const fetch = oneOf([globalThis.fetch = this.network.fetch, undefined]); // the option keeps publishes off WebSockets
     this.pass = pass;
+    this.view = view;
     this.via = oneOf(VIAS); // one transport makes subscriptions share connections
-    this.client = new Client({ url: "http://node", fetch, WebSocket, getToken: () => this.getToken(), onState: observe, onConnectionState: observe });
+    this.original = new Client({ url: "http://node", fetch, WebSocket, getToken: () => this.getToken(), onState: observe, onConnectionState: observe });
   }
+
+  get client() { return this.view(this.original); }
+
+  /** What has happened. Each connection and each callback draws a random number, so the next one reflects them all. */
+  get course() { return { received: this.watches.map(({ received }) => received), tokens: this.node.tokens, next: Math.random() }; }
 
   async getToken() {
     this.mayFail ||= !this.calm && /object|wrong/.test(this.endpoint);
@@ -200,5 +219,15 @@ class History {
 
 const firstSeed = Number(process.env.PUSHD_SEED ?? 1);
 for (let seed = firstSeed; seed < firstSeed + Number(process.env.PUSHD_HISTORIES ?? 30); seed++) {
-  test(`seed ${seed}`, (t) => new History(virtualTime(t, seed)).run());
+  test(`seed ${seed}`, async (t) => {
+    const courses = [];
+    for (const [name, view] of [["plain", (object) => object], seed % 2 ? ["reactive", reactive] : ["sometimes reactive", sometimesReactive()]]) {
+      await t.test(name, async (t) => {
+        const history = new History(virtualTime(t, seed), view);
+        await history.run();
+        courses.push(history.course);
+      });
+    }
+    assert.deepEqual(courses[1], courses[0]);
+  });
 }

@@ -23,7 +23,7 @@ export function virtualTime(t, seed = 1) {
   const timers = new Set();
   let now = 1e12;
   globalThis.setTimeout = (run, ms = 0) => {
-    const timer = { due: now + Math.max(1, Math.ceil(ms)), run };
+    const timer = Object.freeze({ due: now + Math.max(1, Math.ceil(ms)), run }); // like a browser's number, it gets no reactive proxy
     timers.add(timer);
     return timer;
   };
