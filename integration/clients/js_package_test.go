@@ -158,7 +158,7 @@ func TestCommittedTypeDeclarationsMatchTheClient(t *testing.T) {
 }
 
 // typedUsage is a TypeScript program that must compile against the package.
-const typedUsage = `import { Client, Members, type Published, type PublishOptions, type PushdEvent, type ScheduleOptions } from "@pushd/client";
+const typedUsage = `import { Client, Members, type ClientOptions, type Published, type PublishOptions, type PushdEvent, type ScheduleOptions } from "@pushd/client";
 import { LiveState, preload } from "@pushd/client/live-state";
 import { disablePush, enablePush } from "@pushd/client/push";
 import "@pushd/client/push-worker";
@@ -191,6 +191,7 @@ for await (const event of client.subscribe<{ n: number }>("a")) console.log(even
 // @ts-expect-error: nor for a worker
 await client.consume<{ n: number }>("a", (e, { signal }) => signal.aborted || e.attempt + e.data.m, { concurrency: 2 }).close();
 const device: string = (await enablePush(client, ["a"], await navigator.serviceWorker.ready))[0].id;
+const credentials: RequestCredentials | undefined = ({ credentials: "include" as RequestCredentials } as ClientOptions).credentials;
 // @ts-expect-error: the registration must be awaited
 await disablePush(client, navigator.serviceWorker.ready);
 const token: string = createToken({ secret: "s", sub: "ann", cap: ["a=sub"] });

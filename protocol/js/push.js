@@ -10,6 +10,11 @@ import { TOPICS } from "./signatures.js";
 
 /** @import { Client } from "./pushd.js" */
 
+/**
+ * @typedef {typeof globalThis extends {ServiceWorkerRegistration: {prototype: infer R}} ? R : never} Registration
+ *   a ServiceWorkerRegistration, written so that a project without the DOM's types compiles too
+ */
+
 /** @typedef {{topic: string, id: string, service: string, sub?: string, created: string}} Device this browser's registration for a topic */
 
 const MAX_TOPICS = 32;
@@ -33,7 +38,7 @@ const disableArguments = signature("disablePush", { client: REQUESTER, registrat
  *
  * It rejects with a PushdError: the server's, or push_unsupported, push_denied, push_failed (the browser cannot reach its push
  * service; temporary) or push_superseded (disablePush, or enablePush with other topics, was called meanwhile in any tab).
- * @param {Client} client @param {string|string[]} topics @param {ServiceWorkerRegistration} registration @returns {Promise<Device[]>}
+ * @param {Client} client @param {string|string[]} topics @param {Registration} registration @returns {Promise<Device[]>}
  */
 export async function enablePush(client, topics, registration) {
   const [, list] = enableArguments(arguments);
@@ -61,7 +66,7 @@ export async function enablePush(client, topics, registration) {
 /**
  * Ends this browser's push subscription; call it at logout. It also removes the devices, but succeeds without that when pushd is
  * unreachable or the token has expired: pushd removes a device once its push service reports that the subscription has ended.
- * @param {Client} client @param {ServiceWorkerRegistration} registration @returns {Promise<void>}
+ * @param {Client} client @param {Registration} registration @returns {Promise<void>}
  */
 export async function disablePush(client, registration) {
   disableArguments(arguments);

@@ -1,3 +1,5 @@
+/// <reference lib="es2018" preserve="true" />
+
 import { Filter } from "./filter.js";
 import { startPosition, warnOnce } from "./input.js";
 import { SIGNATURES } from "./signatures.js";

@@ -1,4 +1,9 @@
 import type { Client } from "./pushd.js";
+export type Registration = typeof globalThis extends {
+    ServiceWorkerRegistration: {
+        prototype: infer R;
+    };
+} ? R : never;
 export type Device = {
     topic: string;
     id: string;
@@ -13,12 +18,12 @@ export type Device = {
  *
  * It rejects with a PushdError: the server's, or push_unsupported, push_denied, push_failed (the browser cannot reach its push
  * service; temporary) or push_superseded (disablePush, or enablePush with other topics, was called meanwhile in any tab).
- * @param {Client} client @param {string|string[]} topics @param {ServiceWorkerRegistration} registration @returns {Promise<Device[]>}
+ * @param {Client} client @param {string|string[]} topics @param {Registration} registration @returns {Promise<Device[]>}
  */
-export declare function enablePush(client: Client, topics: string | string[], registration: ServiceWorkerRegistration): Promise<Device[]>;
+export declare function enablePush(client: Client, topics: string | string[], registration: Registration): Promise<Device[]>;
 /**
  * Ends this browser's push subscription; call it at logout. It also removes the devices, but succeeds without that when pushd is
  * unreachable or the token has expired: pushd removes a device once its push service reports that the subscription has ended.
- * @param {Client} client @param {ServiceWorkerRegistration} registration @returns {Promise<void>}
+ * @param {Client} client @param {Registration} registration @returns {Promise<void>}
  */
-export declare function disablePush(client: Client, registration: ServiceWorkerRegistration): Promise<void>;
+export declare function disablePush(client: Client, registration: Registration): Promise<void>;

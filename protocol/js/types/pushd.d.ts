@@ -86,7 +86,7 @@ export type ClientOptions = {
     /**
      * "include" sends cookies to other origins
      */
-    credentials?: RequestCredentials;
+    credentials?: "omit" | "same-origin" | "include";
     /**
      * "open" while all subscriptions are
      */
@@ -334,7 +334,7 @@ import type { Deferred, Immediate } from "./schedule.js";
  * @property {string} [token] sent with every request
  * @property {() => string|Promise<string>} [getToken] called for the first token, and when that is about to expire, is revoked or lacks
  *   a permission. "" reads public topics. It is called again if it has not returned after pingMs + timeoutMs
- * @property {RequestCredentials} [credentials] "include" sends cookies to other origins
+ * @property {"omit"|"same-origin"|"include"} [credentials] "include" sends cookies to other origins
  * @property {(state: State) => void} [onState] "open" while all subscriptions are
  * @property {(state: ConnectionState) => void} [onConnectionState] unlike onState, it ignores subscriptions that come and go
  * @property {number} [timeoutMs] longest wait for an answer before the client tries again elsewhere; 5000 by default

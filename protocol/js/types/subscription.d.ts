@@ -1,3 +1,4 @@
+/// <reference lib="es2018" preserve="true" />
 import type { Member, Presence, PushdEvent, State, Transport } from "./pushd.js";
 /**
  * A subscription, from client.subscribe(). Without onEvent it is read by a loop:
