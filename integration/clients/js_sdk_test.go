@@ -112,6 +112,11 @@ func TestAVuePageReceivesEventsWithoutWebSockets(t *testing.T) {
 	}
 }
 
+func TestTheJavaScriptSDKNeedsNoOptionalGlobal(t *testing.T) {
+	dir, node := sdkProject(t), harness.StartNode(t, "n1")
+	harness.MustRunIn(t, dir, "node", "globals.mjs", node.URL(""))
+}
+
 func TestTheJavaScriptSDKSendsAUserAgent(t *testing.T) {
 	harness.MustRunIn(t, sdkProject(t), "node", "--experimental-websocket", "user-agent.mjs")
 }

@@ -1,8 +1,9 @@
 // The worker behind client.consume. The client imports it on first use, so that bundlers can keep it out of web pages.
 
 import { CALLBACK, FUNCTION, SIGNAL, kind, lenient, milliseconds, numeric, record, required, signature } from "./arguments.js";
+import { utf8, wellFormed } from "./bytes.js";
 import { warnOnce } from "./input.js";
-import { PushdError, decode, newID, onAbort, parse, replyError, runLogged, sleep, startTimer } from "./wire.js";
+import { PushdError, TimeLimit, decode, newID, onAbort, parse, replyError, runLogged, sleep, startTimer } from "./wire.js";
 
 /** @import { Client, LeasedEvent, Handler } from "./pushd.js" */
 /** @import { Tokens } from "./tokens.js" */
@@ -121,7 +122,9 @@ export class ConsumerWorker {
   async process(event, stopped) {
     const result = stopped.aborted ? { release: true } : await this.handle(event);
     if (!result) return;
-    const err = await this.submit(result === true ? "ack" : "nack", result === true ? {} : result, event.receipt, AbortSignal.timeout(SETTLE_MS));
+    const limit = new TimeLimit(SETTLE_MS);
+    const err = await this.submit(result === true ? "ack" : "nack", result === true ? {} : result, event.receipt, limit.signal);
+    limit.clear();
     if (err && stopped.aborted && err.code !== "lease_lost") this.unsettled = err;
     else if (err) this.report(err, event);
   }
@@ -240,7 +243,7 @@ export class ConsumerWorker {
   /** One attempt, and another if a new token may help. @param {string} action @param {object} body @param {number} timeoutMs @param {AbortSignal} [signal] */
   send(action, body, timeoutMs, signal) {
     const { client, tokens } = this, init = { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body), signal };
-    return client.retry(async () => parse(await (await client.exchange(`/v1/consumers/${this.name}/${action}`, init, timeoutMs, tokens)).text()), init, 1, tokens);
+    return client.retry(async () => parse((await client.exchange(`/v1/consumers/${this.name}/${action}`, init, timeoutMs, tokens)).text), init, 1, tokens);
   }
 
   /** @param {any} err @param {LeasedEvent} [event] */
@@ -273,7 +276,15 @@ function errorText(err) {
 }
 
 /** The longest prefix of whole characters that fits, as valid Unicode. @param {string} text @param {number} bytes */
-function truncate(text, bytes) { return new TextDecoder().decode(new TextEncoder().encode(text.slice(0, bytes + 1)).subarray(0, bytes), { stream: true }); }
+function truncate(text, bytes) {
+  let prefix = "";
+  for (const character of wellFormed(text.slice(0, bytes + 1))) {
+    bytes -= utf8(character).length;
+    if (bytes < 0) break;
+    prefix += character;
+  }
+  return prefix;
+}
 
 /** The host and process id. Deno would ask for a permission, and browsers have neither. */
 function defaultLabel() {

@@ -2,5 +2,5 @@ package js
 
 // LiveState returns the module of LiveState and preload as a single file.
 func LiveState() []byte {
-	return concatenate("wire.js", "live-options.js", "live-state.js")
+	return concatenate("bytes.js", "wire.js", "live-options.js", "live-state.js")
 }

@@ -1,8 +1,9 @@
 // Encodes events for publishing, alone and in batches.
 
+import { toBase64 } from "./bytes.js";
 import { encode } from "./input.js";
 import { scheduleFields } from "./schedule.js";
-import { newID, query, toBase64 } from "./wire.js";
+import { newID, query } from "./wire.js";
 
 /** @import { Client, PublishOptions, ScheduleOptions } from "./pushd.js" */
 

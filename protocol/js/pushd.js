@@ -351,7 +351,7 @@ export class Client {
   async attempt(path, init, number, tokens) {
     const body = /** @type {any} */ (init.body);
     const uploadMs = (body?.byteLength ?? body?.length ?? 0) / UPLOAD_BYTES_PER_MS;
-    return parse(await (await this.exchange(path, init, this.options.timeoutMs * number + uploadMs, tokens)).text());
+    return parse((await this.exchange(path, init, this.options.timeoutMs * number + uploadMs, tokens)).text);
   }
 
   /** @internal Makes a request until it succeeds, and returns its JSON. @param {string} path @param {RequestInit} init @returns {Promise<any>} */
@@ -385,7 +385,8 @@ export class Client {
   async request(path, init, timeoutMs) {
     const [target, { tries = 1, ...options }, limitMs = this.options.timeoutMs] = SIGNATURES.request(arguments);
     const { tokens } = this, send = (/** @type {number} */ number) => this.exchange(target, options, limitMs * number, tokens);
-    return tries > 1 ? this.retry(send, options, tries, tokens) : send(1);
+    const { text, status, headers } = await (tries > 1 ? this.retry(send, options, tries, tokens) : send(1));
+    return new Response(text || null, { status, headers });
   }
 
   /** @internal Sends one request and reads its response. @param {string} path @param {RequestInit} init @param {number} timeoutMs @param {Tokens} tokens */
@@ -397,7 +398,7 @@ export class Client {
       const r = await this.open(path, init, limit, tokens);
       let text = "";
       for await (const chunk of chunks(r, limit, () => this.options.timeoutMs)) text += chunk;
-      return new Response(text || null, { status: r.status, headers: r.headers });
+      return { text, status: r.status, headers: r.headers };
     } catch (err) {
       throw init.signal?.aborted ? err : asPushdError(err, base);
     } finally {

@@ -1,4 +1,5 @@
-import { PushdError, UPLOAD_BYTES_PER_MS, USER_AGENT, Unproxied, parse, replyError, startTimer, toBase64 } from "./wire.js";
+import { toBase64 } from "./bytes.js";
+import { PushdError, UPLOAD_BYTES_PER_MS, USER_AGENT, Unproxied, parse, replyError, startTimer } from "./wire.js";
 
 /** @import { Publication } from "./publication.js" */
 /** @import { Client, Published } from "./pushd.js" */
@@ -25,7 +26,7 @@ export class Reader {
   push(p, size = 0) {
     this.queue.push({ p, size });
     this.size += size;
-    if (p?.failure) queueMicrotask(() => this.sub.interrupted(p.failure)); // onState must not run while the connection ends
+    if (p?.failure) Promise.resolve().then(() => this.sub.interrupted(p.failure)); // onState must not run while the connection ends
     this.wake?.();
   }
 

@@ -1,5 +1,6 @@
 /// <reference lib="es2018" preserve="true" />
 
+import { utf8 } from "./bytes.js";
 import { Filter } from "./filter.js";
 import { startPosition, warnOnce } from "./input.js";
 import { SIGNATURES } from "./signatures.js";
@@ -134,7 +135,7 @@ export class Subscription {
   /** Replaces this member's status, which unlike info is never set by the token. @param {any} status JSON, at most 1 KiB; null clears it */
   setStatus(status = null) {
     [status = null] = SIGNATURES.setStatus(arguments);
-    if (new TextEncoder().encode(JSON.stringify(status)).length > MAX_STATUS_BYTES) throw new TypeError(`setStatus: the status exceeds ${MAX_STATUS_BYTES} bytes of JSON`);
+    if (utf8(JSON.stringify(status)).length > MAX_STATUS_BYTES) throw new TypeError(`setStatus: the status exceeds ${MAX_STATUS_BYTES} bytes of JSON`);
     this.updateMember("setStatus", "status", status);
   }
 

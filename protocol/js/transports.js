@@ -13,8 +13,9 @@ const LISTING_MS = 1000; // least time between member lists, when events of othe
 /** Reads and delivers one page. @param {Subscription} sub @returns {Promise<Page>} */
 export async function readPage(sub, waitMs = 0) {
   const init = { signal: sub.lap.signal, headers: { Accept: "application/json" } };
-  const r = await sub.client.request("/v1/events?" + sub.query(waitMs ? { wait: waitMs + "ms" } : {}), init, waitMs + sub.client.options.timeoutMs);
-  const page = parse(await r.text());
+  const { client } = sub, path = "/v1/events?" + sub.query(waitMs ? { wait: waitMs + "ms" } : {});
+  const { text } = await client.exchange(path, init, waitMs + client.options.timeoutMs, client.tokens);
+  const page = parse(text);
   sub.started(); // before the handlers, which may await a publish
   for (const gap of page.gaps ?? []) await sub.missed(gap);
   for (const event of page.events) if (!(await sub.give(event))) return page;

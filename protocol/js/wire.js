@@ -1,6 +1,7 @@
 // Requests, answers and what stands in them.
 
 import { kind, required, signature } from "./arguments.js";
+import { fromBase64, utf8 } from "./bytes.js";
 
 const FIRST_PAUSE_MS = 250;
 const LONGEST_PAUSE_MS = 4000;
@@ -124,12 +125,16 @@ export function defaultFetch(url, init) {
   return fetch(url, named ? init : { ...init, headers: { "User-Agent": USER_AGENT, ...init.headers } });
 }
 
-/** The text of an answer, as it comes. @param {Response} r @param {TimeLimit} limit @param {() => number} silenceMs @returns {AsyncGenerator<string>} */
+/** The text of an answer: as it comes, or whole where the runtime cannot decode a stream. @param {Response} r @param {TimeLimit} limit @param {() => number} silenceMs @returns {AsyncGenerator<string>} */
 export async function* chunks(r, limit, silenceMs) {
-  const reader = r.body?.getReader(), decoder = new TextDecoder(), { signal } = limit;
+  const reader = typeof TextDecoder === "function" && r.body?.getReader?.(), { signal } = limit;
+  if (!reader) {
+    limit.set(silenceMs());
+    return yield await abortable(r.text(), signal);
+  }
+  const decoder = new TextDecoder();
   for (;;) {
     limit.set(silenceMs());
-    if (!reader) return yield await abortable(r.text(), signal);
     // In Node, a read never settles if the request is aborted after its last byte has arrived.
     const { value, done } = await abortable(reader.read(), signal);
     limit.clear(); // the reader may take its time
@@ -175,15 +180,7 @@ export async function responseError(r, base) {
 
 /** Gives a binary event its data. @param {any} event */
 export function decode(event) {
-  if (event.data_base64 !== undefined) event.data = Uint8Array.from(atob(event.data_base64), (c) => c.charCodeAt(0));
-}
-
-/** @param {any} data a string, an ArrayBuffer or a view of one */
-export function toBase64(data, forURL = false) {
-  if (typeof data === "string") data = new TextEncoder().encode(data);
-  const bytes = new Uint8Array(data.buffer ?? data, data.byteOffset, data.byteLength);
-  const text = btoa(Array.from(bytes, (b) => String.fromCharCode(b)).join(""));
-  return forURL ? text.replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "") : text;
+  if (event.data_base64 !== undefined) event.data = fromBase64(event.data_base64);
 }
 
 /** @param {string} text */
@@ -266,7 +263,7 @@ const escapeArguments = signature("escapeSegment", { text: SEGMENT });
  */
 export function escapeSegment(text) {
   [text] = escapeArguments(arguments);
-  return Array.from(new TextEncoder().encode(String(text)), (byte) => {
+  return Array.from(utf8(String(text)), (byte) => {
     const c = String.fromCharCode(byte);
     return /[\w:@=-]/.test(c) ? c : "~" + byte.toString(16).padStart(2, "0").toUpperCase();
   }).join("");

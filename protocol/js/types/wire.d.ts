@@ -49,7 +49,7 @@ export declare class TimeLimit {
  * @param {string} url @param {RequestInit} init @returns {Promise<Response>}
  */
 export declare function defaultFetch(url: string, init: RequestInit): Promise<Response>;
-/** The text of an answer, as it comes. @param {Response} r @param {TimeLimit} limit @param {() => number} silenceMs @returns {AsyncGenerator<string>} */
+/** The text of an answer: as it comes, or whole where the runtime cannot decode a stream. @param {Response} r @param {TimeLimit} limit @param {() => number} silenceMs @returns {AsyncGenerator<string>} */
 export declare function chunks(r: Response, limit: TimeLimit, silenceMs: () => number): AsyncGenerator<string>;
 export type Block = {
     id?: string;
@@ -67,8 +67,6 @@ export declare function blocks(text: AsyncIterable<string>): AsyncGenerator<Bloc
 export declare function responseError(r: Response, base: string): Promise<PushdError>;
 /** Gives a binary event its data. @param {any} event */
 export declare function decode(event: any): void;
-/** @param {any} data a string, an ArrayBuffer or a view of one */
-export declare function toBase64(data: any, forURL?: boolean): string;
 /** @param {string} text */
 export declare function parse(text: string): any;
 /** @param {string[]} topics @param {Record<string, any>} more */

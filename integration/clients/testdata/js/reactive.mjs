@@ -113,7 +113,7 @@ test("a WebSocket class with private fields carries subscriptions and publishes"
 
 test("a worker handles events until the client closes", async (t) => {
   const client = reactiveClient(t), handled = [];
-  await client.request("/v1/consumers/reactive", reactive({ method: "PUT", headers: { "Content-Type": "application/json" }, body: '{"topics":["work"]}' }));
+  await client.request("/v1/consumers/reactive", reactive({ method: "PUT", headers: { "Content-Type": "application/json" }, body: '{"topics":["work"]}', tries: 20 }));
   const worker = reactive(client.consume("reactive", ({ data }) => handled.push(data), reactive({ concurrency: 2 })));
   await client.publish("work", 1);
   await until(() => handled.length);
