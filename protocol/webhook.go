@@ -145,7 +145,7 @@ type WebhookAttempt struct {
 // WebhookAttemptQuery selects attempts. Zero fields select all.
 type WebhookAttemptQuery struct {
 	Limit   int    `json:"limit"`
-	Topic   string `json:"topic,omitempty"`
+	Topic   string `json:"topic,omitempty"` // a topic or a pattern
 	EventID string `json:"event_id,omitempty"`
 	Failed  bool   `json:"failed,omitempty"` // only those without a 2xx answer
 }
@@ -153,7 +153,21 @@ type WebhookAttemptQuery struct {
 // WebhookAttempts is the answer to GET /v1/webhooks/{id}/attempts, newest first.
 type WebhookAttempts struct {
 	Attempts   []WebhookAttempt `json:"attempts"`
-	Incomplete bool             `json:"incomplete,omitempty"` // attempts may be missing: a node did not respond, or lost some in this page's period
+	Incomplete bool             `json:"incomplete,omitempty"` // a node did not respond, or this page covers time before CompleteSince
+	// CompleteSince is the time before which some of the webhook's attempts may have been dropped or lost. Zero: none were.
+	CompleteSince time.Time `json:"complete_since,omitzero"`
+}
+
+// Warning says which attempts an incomplete page may lack. It returns "" for a complete page.
+func (a WebhookAttempts) Warning() string {
+	switch {
+	case !a.Incomplete:
+		return ""
+	case a.CompleteSince.IsZero():
+		return "attempts may be missing: a node did not respond"
+	}
+	roundedUp := a.CompleteSince.Add(time.Second - 1).Truncate(time.Second)
+	return "attempts before " + roundedUp.UTC().Format(time.RFC3339) + " may be missing"
 }
 
 // WebhookTest is the answer to POST /v1/webhooks/{id}/test and …/resend.

@@ -131,6 +131,7 @@ func (a *Admin) WebhookAttempts(ctx context.Context, id string, limit int) (prot
 }
 
 // FindWebhookAttempts lists the newest attempts that match a query. A Limit of 0 means 100.
+// The result's Warning says which attempts may be missing.
 func (a *Admin) FindWebhookAttempts(ctx context.Context, id string, q protocol.WebhookAttemptQuery) (protocol.WebhookAttempts, error) {
 	values := pageQuery("", q.Limit, "topic", q.Topic, "event_id", q.EventID)
 	if q.Failed {

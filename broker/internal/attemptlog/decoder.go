@@ -20,6 +20,14 @@ func (d *decoder) int() int64 {
 	return v
 }
 
+// paddedInt also reports whether [padVarint] has lengthened the number.
+func (d *decoder) paddedInt() (v int64, padded bool) {
+	from := d.rest
+	v = d.int()
+	size := len(from) - len(d.rest)
+	return v, size > 1 && from[size-1] == 0
+}
+
 func (d *decoder) text() (text []byte) {
 	size := d.uint()
 	if size > uint64(len(d.rest)) {

@@ -20,14 +20,20 @@ var ann, bob = Key{ID: "wh_ann", Created: 1}, Key{ID: "wh_bob", Created: 2}
 // node is a log that can restart and crash, with a disk that can be full.
 type node struct {
 	*Log
-	t    *testing.T
-	path string
-	full atomic.Bool
+	t      *testing.T
+	path   string
+	full   atomic.Bool
+	places places
 }
 
+// inNode runs a test with a log in which a webhook keeps only its reserved places, so that few attempts fill it.
 func inNode(t *testing.T, run func(t *testing.T, n *node)) {
+	inNodeWith(t, places{reserved: reservedAttempts, shared: reservedAttempts, total: maxAttempts}, run)
+}
+
+func inNodeWith(t *testing.T, p places, run func(t *testing.T, n *node)) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &node{t: t, path: filepath.Join(t.TempDir(), "attempts")}
+		n := &node{t: t, places: p, path: filepath.Join(t.TempDir(), "attempts")}
 		n.open(false)
 		defer func() { n.Close() }()
 		run(t, n)
@@ -35,7 +41,7 @@ func inNode(t *testing.T, run func(t *testing.T, n *node)) {
 }
 
 func (n *node) open(expected bool) {
-	n.Log = Open(Options{Path: n.path, Expected: expected, Log: slog.New(slog.DiscardHandler), Spare: func() int64 {
+	n.Log = Open(Options{Path: n.path, Expected: expected, places: n.places, Log: slog.New(slog.DiscardHandler), Spare: func() int64 {
 		if n.full.Load() {
 			return 0
 		}
@@ -90,10 +96,10 @@ func (n *node) deliver(key Key, ids ...string) {
 	}
 }
 
-// want checks a webhook's event ids, oldest first, and whether a loss is reported.
+// want checks a webhook's event ids, oldest first, and whether any attempt is reported as dropped or lost.
 func (n *node) want(key Key, lost bool, ids ...string) {
 	n.t.Helper()
-	page := n.Find(key, &protocol.WebhookAttemptQuery{Limit: 2 * maxPerWebhook})
+	page := n.Find(key, &protocol.WebhookAttemptQuery{Limit: 2 * reservedAttempts})
 	var got []string
 	for _, a := range slices.Backward(page.Attempts) {
 		got = append(got, a.EventID)

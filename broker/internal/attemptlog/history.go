@@ -13,6 +13,7 @@ type history struct {
 	runs    []run // oldest first; none is empty
 	count   int   // of attempts
 	bytes   int   // at least what its records take
+	dropped int64 // the latest time of a dropped attempt, in Unix nanoseconds; 0: none
 	changed bool  // it is in table.changed
 }
 
@@ -21,16 +22,19 @@ type run struct {
 	url      string
 	attempts []byte // encoded; it grows at its end and shrinks at its start, so a copy of the slice stays valid
 	saved    int    // bytes at its start that the writer has taken
+	latest   int64  // no attempt in it began later, in Unix nanoseconds
 }
 
 // push adds one encoded attempt.
 func (h *history) push(url string, attempt []byte) {
-	if len(h.runs) == 0 || h.runs[len(h.runs)-1].url != url {
-		h.runs = append(h.runs, run{url: url})
+	at := firstTime(attempt)
+	if len(h.runs) == 0 || !h.runs[len(h.runs)-1].takes(url) {
+		h.runs = append(h.runs, run{url: url, latest: at})
 		h.bytes += recordOverhead + len(url)
 	}
 	last := &h.runs[len(h.runs)-1]
 	last.attempts = append(last.attempts, attempt...)
+	last.latest = max(last.latest, at)
 	h.count++
 	h.bytes += len(attempt)
 }
@@ -39,6 +43,7 @@ func (h *history) push(url string, attempt []byte) {
 func (h *history) trim(keep int) {
 	for ; h.count > keep; h.count-- {
 		first := &h.runs[0]
+		h.dropped = max(h.dropped, firstTime(first.attempts))
 		size := firstSize(first.attempts)
 		first.attempts, first.saved = first.attempts[size:], max(first.saved-size, 0)
 		if h.bytes -= size; len(first.attempts) == 0 {
@@ -55,19 +60,17 @@ func (h *history) release() {
 	}
 }
 
-// appendRecords appends records with the totals, and with the part of each run that part selects.
+// appendRecords appends records with the part of each run that part selects, and then one with the drop time.
 func (h *history) appendRecords(dst []record, part func(*run) []byte) []record {
-	start := len(dst)
 	for i := range h.runs {
 		if attempts := part(&h.runs[i]); len(attempts) > 0 {
 			dst = append(dst, record{kind: kindAttempts, key: h.key, totals: h.totals, url: h.runs[i].url, attempts: attempts})
 		}
 	}
-	if len(dst) == start {
-		dst = append(dst, record{kind: kindAttempts, key: h.key, totals: h.totals})
-	}
-	return dst
+	return append(dst, dropRecord(h.key, h.totals, h.dropped))
 }
+
+func (r *run) takes(url string) bool { return r.url == url && len(r.attempts) < runBytes }
 
 func (r *run) savedPart() []byte { return r.attempts[:r.saved] }
 
@@ -75,26 +78,4 @@ func (r *run) takeUnsaved() []byte {
 	unsaved := r.attempts[r.saved:]
 	r.saved = len(r.attempts)
 	return unsaved
-}
-
-// newest lists the attempts that match a query, the last one first.
-func newest(runs []run, q *protocol.WebhookAttemptQuery) (list []protocol.WebhookAttempt) {
-	for _, r := range slices.Backward(runs) {
-		var matching [][]byte
-		for rest := r.attempts; len(rest) > 0; {
-			e, next, _ := cutEntry(rest)
-			if e.matches(q) {
-				matching = append(matching, rest)
-			}
-			rest = next
-		}
-		for _, attempt := range slices.Backward(matching) {
-			if len(list) >= q.Limit {
-				return list
-			}
-			e, _, _ := cutEntry(attempt)
-			list = append(list, e.describe(r.url))
-		}
-	}
-	return list
 }

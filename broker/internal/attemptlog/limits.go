@@ -2,14 +2,26 @@ package attemptlog
 
 import "time"
 
-const (
-	maxPerWebhook = 1000     // attempts
-	maxAttempts   = 400_000  // of all webhooks
-	maxBytes      = 64 << 20 // of all webhooks, as a rewritten file has them
-	maxText       = 1000     // bytes of each text of an attempt; the callers' own limits are lower
+// places are the limits of a log, in attempts.
+type places struct {
+	reserved int // that a webhook keeps, unless the log is full
+	shared   int // of all webhooks, up to which each may keep more than that
+	total    int // of all webhooks
+}
 
-	recordOverhead = 160     // bytes of a record without its URL and attempts, at most
-	maxPayload     = 4 << 20 // of a record; enough for maxPerWebhook attempts of the largest size
+var defaultPlaces = places{reserved: reservedAttempts, shared: sharedAttempts, total: maxAttempts}
+
+const (
+	reservedAttempts = 1000
+	sharedAttempts   = 100_000
+	maxAttempts      = 400_000
+	maxBytes         = 64 << 20 // of all webhooks, as a rewritten file has them
+	maxText          = 1000     // bytes of each text of an attempt; the callers' own limits are lower
+
+	recordOverhead = 160      // bytes of a record without its URL and attempts, at most
+	maxPayload     = 4 << 20  // of a record
+	runBytes       = 64 << 10 // from which a run takes no more attempts; this bounds a record, and each copy under the mutex
+	undatedBatch   = 1000     // the most attempts of a webhook that a writer without drop times saves at once
 
 	maxDiskBytes = 256 << 20 // of the file and its replacement together
 	minRewrite   = 1 << 20   // a smaller file is not rewritten for its size

@@ -12,16 +12,19 @@ import (
 // contents is what a start finds.
 type contents struct {
 	table   *table
+	batches batches
 	lost    int64 // the loss that an earlier start recorded
 	whole   bool  // nothing is missing since then
 	damaged bool  // some bytes were unreadable
 	file    *file // open for appending; nil: it has to be rewritten
 }
 
+func newContents(p places) *contents { return &contents{table: newTable(p), batches: batches{}} }
+
 // load reads the file. After an error, which may be temporary, no attempt has left the file. With
 // errUnreadable, it also returns what it could read.
-func load(path string, expected bool) (*contents, error) {
-	c := &contents{table: newTable()}
+func load(path string, expected bool, p places) (*contents, error) {
+	c := newContents(p)
 	_ = os.Remove(path + rewriteSuffix) // if it stays, the next rewrite replaces it
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -69,6 +72,7 @@ func (c *contents) read(f *os.File, in io.ReaderAt) error {
 	}
 	body := size - int64(headerSize)
 	intact := readRecords(io.NewSectionReader(in, int64(headerSize), body), body, c.apply)
+	c.batches.finish()
 	c.table.takeChanges()
 	c.whole, c.damaged, c.file = closed && intact, !intact, &file{f: f, size: size}
 	return nil
@@ -95,6 +99,7 @@ func (c *contents) apply(r *record) {
 		c.lost = r.lost
 	case kindAttempts:
 		h := c.table.change(r.key)
+		c.batches.note(h, r)
 		h.totals = r.totals
 		c.table.add(h, r.url, r.attempts)
 	}

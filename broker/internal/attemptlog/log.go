@@ -1,6 +1,7 @@
 package attemptlog
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -24,6 +25,8 @@ type Options struct {
 	Expected bool         // the node has run before, so a missing file is a loss
 	Spare    func() int64 // bytes of the disk that events do not need; nil: no limit
 	Log      *slog.Logger // required with Path
+
+	places places // zero: defaultPlaces
 }
 
 // Undated is the time of a loss that may include any attempt.
@@ -39,7 +42,7 @@ type Log struct {
 	table     *table
 	scratch   []byte
 	loading   bool   // the file has not been read
-	lost      int64  // see Page.Lost
+	lost      int64  // attempts of any webhook up to this time, in Unix nanoseconds, may be lost; 0: none is
 	lostSaved bool   // the writer has taken lost
 	erasures  uint64 // rises whenever the file has something that it should not have
 	arrivals  uint64 // see Log.Status
@@ -47,7 +50,8 @@ type Log struct {
 
 // Open returns a log at once, and loads its file in the background.
 func Open(o Options) *Log {
-	l := &Log{wake: make(chan struct{}, 1), table: newTable(), loading: o.Path != "", lostSaved: true}
+	o.places = cmp.Or(o.places, defaultPlaces)
+	l := &Log{wake: make(chan struct{}, 1), table: newTable(o.places), loading: o.Path != "", lostSaved: true}
 	if o.Path != "" {
 		var running context.Context
 		running, l.stop = context.WithCancel(context.Background())
@@ -98,47 +102,44 @@ func (l *Log) Totals(key Key) (totals protocol.WebhookStats) {
 	return totals
 }
 
-// Page is the result of a query.
-type Page struct {
-	Attempts []protocol.WebhookAttempt // the last one first
-	Lost     int64                     // attempts up to this time, in Unix nanoseconds, may be missing; 0: none is
-}
-
 // Find lists the newest attempts of a webhook that match a query.
 func (l *Log) Find(key Key, q *protocol.WebhookAttemptQuery) Page {
 	runs, lost := l.view(key)
-	return Page{Attempts: newest(runs, q), Lost: lost}
+	page := newest(runs, q)
+	page.Lost = lost
+	return page
 }
 
 func (l *Log) view(key Key) (runs []run, lost int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if lost = l.lost; l.loading {
-		lost = Undated
+	if key.Created <= l.loss() {
+		lost = l.loss()
 	}
-	if key.Created > lost {
-		lost = 0
+	if h := l.table.histories[key]; h != nil {
+		return slices.Clone(h.runs), max(lost, h.dropped)
 	}
-	h := l.table.histories[key]
-	if h == nil || h.count == 0 {
-		return nil, lost
-	}
-	if oldest, _, _ := cutEntry(h.runs[0].attempts); h.count >= l.table.keep && oldest.at > lost {
-		lost = 0 // the missing attempts would have been dropped by now
-	}
-	return slices.Clone(h.runs), lost
+	return nil, lost
 }
 
-// MayHave reports whether the log has or may have lost attempts of any webhook with an id.
-func (l *Log) MayHave(id string) bool {
+// Unlisted returns [Page.Lost] for a caller that knows only a webhook's id, and so cannot list its attempts.
+func (l *Log) Unlisted(id string) (lost int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for key := range l.table.histories {
 		if key.ID == id {
-			return true
+			return Undated
 		}
 	}
-	return l.loading || l.lost == Undated
+	return l.loss()
+}
+
+// loss returns l.lost, which is unknown until the file has been read. l.mu is held.
+func (l *Log) loss() int64 {
+	if l.loading {
+		return Undated
+	}
+	return l.lost
 }
 
 // Status returns a number that rises when [Log.Keys] gains a key, and whether a loss awaits [Log.DateLoss].

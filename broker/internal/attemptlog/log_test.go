@@ -23,7 +23,7 @@ func TestAttemptsAndTotalsSurviveRestarts(t *testing.T) {
 			n.deliver(ann, numbered(400*round, 400*round+400)...)
 			n.restart()
 		}
-		n.want(ann, false, numbered(600, 1600)...)
+		n.want(ann, true, numbered(600, 1600)...)
 		n.want(Key{ID: ann.ID, Created: 9}, false)
 		if got := n.Totals(ann).Attempts; got != 1600 {
 			t.Errorf("got a total of %d, want 1600", got)
@@ -45,8 +45,8 @@ func TestACrashLosesTwoSecondsAtMostAndIsRemembered(t *testing.T) {
 		n.want(bob, true)
 		n.want(Key{ID: "wh_later", Created: time.Now().UnixNano() + 1}, false)
 		time.Sleep(time.Second)
-		n.deliver(ann, numbered(0, maxPerWebhook)...)
-		n.want(ann, false, numbered(0, maxPerWebhook)...)
+		n.deliver(ann, numbered(0, reservedAttempts)...)
+		n.want(ann, true, numbered(0, reservedAttempts)...)
 	})
 }
 
@@ -142,7 +142,7 @@ func TestAHungDiskHoldsUpOnlyTheStopAndBriefly(t *testing.T) {
 	inNode(t, func(t *testing.T, n *node) {
 		n.Close()
 		hung := make(chan struct{})
-		n.Log = Open(Options{Path: n.path, Log: slog.New(slog.DiscardHandler), Spare: func() int64 {
+		n.Log = Open(Options{Path: n.path, places: n.places, Log: slog.New(slog.DiscardHandler), Spare: func() int64 {
 			<-hung
 			return 1 << 40
 		}})
@@ -150,7 +150,7 @@ func TestAHungDiskHoldsUpOnlyTheStopAndBriefly(t *testing.T) {
 			n.deliver(ann, id)
 			time.Sleep(time.Second)
 		}
-		n.want(ann, false, numbered(4000, 5000)...)
+		n.want(ann, true, numbered(4000, 5000)...)
 		began := time.Now()
 		if n.Close(); time.Since(began) != closeTimeout {
 			t.Errorf("closing took %v, want %v", time.Since(began), closeTimeout)
@@ -212,7 +212,7 @@ func fail(l *Log, webhooks, each int, id string) {
 func TestAttemptsAreSavedDuringARewrite(t *testing.T) {
 	for _, crashAfter := range []int{1, 6} {
 		inNode(t, func(t *testing.T, n *node) {
-			fail(n.Log, 7, maxPerWebhook, "large")
+			fail(n.Log, 7, reservedAttempts, "large")
 			n.deliver(bob, "of-bob")
 			time.Sleep(1500 * time.Millisecond)
 			n.Erase([]Key{bob})
@@ -236,7 +236,7 @@ func TestTheFileStaysSmallUnderSteadyLoad(t *testing.T) {
 			}
 		}
 		n.restart()
-		n.want(ann, false, numbered(500, 1500)...)
+		n.want(ann, true, numbered(500, 1500)...)
 	})
 }
 
@@ -252,7 +252,7 @@ func TestTheDiskIsBoundedAtAnyRate(t *testing.T) {
 			}
 		}
 		n.restart()
-		if got := n.Find(Key{ID: "wh_0"}, &protocol.WebhookAttemptQuery{Limit: 1}); got.Lost != 0 || got.Attempts[0].EventID != "7" {
+		if got := n.Find(Key{ID: "wh_0"}, &protocol.WebhookAttemptQuery{Limit: 1}); got.Lost == Undated || got.Attempts[0].EventID != "7" {
 			t.Errorf("got the loss %d and the event %s, want none and 7", got.Lost, got.Attempts[0].EventID)
 		}
 	})
@@ -261,7 +261,7 @@ func TestTheDiskIsBoundedAtAnyRate(t *testing.T) {
 func TestALateWebhookGetsItsShareOfAFullLog(t *testing.T) {
 	n := &node{t: t, Log: Open(Options{})}
 	for i := range 500 {
-		for range maxPerWebhook {
+		for range reservedAttempts {
 			n.Add(Key{Created: int64(i)}, &Attempt{}, protocol.WebhookStats{})
 		}
 	}
@@ -293,7 +293,7 @@ func BenchmarkLoad(b *testing.B) {
 	l.Close()
 	b.ReportAllocs()
 	for b.Loop() {
-		c, err := load(path, true)
+		c, err := load(path, true, defaultPlaces)
 		if err != nil || c.table.count != maxAttempts {
 			b.Fatalf("got %+v, %v, want a full log", c, err)
 		}
@@ -331,7 +331,7 @@ func TestATornFileOnAFullDiskKeepsItsAttempts(t *testing.T) {
 
 func TestAStopDoesNotWaitForALongRewrite(t *testing.T) {
 	inNode(t, func(t *testing.T, n *node) {
-		fail(n.Log, 7, maxPerWebhook, "large")
+		fail(n.Log, 7, reservedAttempts, "large")
 		n.deliver(bob, "of-bob")
 		time.Sleep(1500 * time.Millisecond)
 		n.Erase([]Key{bob})

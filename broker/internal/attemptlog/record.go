@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"strconv"
 
 	"github.com/pushd/pushd/protocol"
 )
@@ -36,7 +37,7 @@ var (
 // record is the unit of the file.
 type record struct {
 	kind uint64
-	lost int64 // see Page.Lost
+	lost int64 // see Log.lost
 
 	key      Key
 	totals   protocol.WebhookStats
@@ -62,6 +63,20 @@ func checkHeader(header []byte) error {
 		return fmt.Errorf("%w: it has format %d, and this one knows format %d", errNewer, found, version)
 	}
 	return nil
+}
+
+// dropRecord returns a record without attempts, which has a webhook's drop time in place of the URL.
+func dropRecord(key Key, totals protocol.WebhookStats, dropped int64) record {
+	return record{kind: kindAttempts, key: key, totals: totals, url: strconv.FormatInt(dropped, 10)}
+}
+
+// dropTime returns the time of a [dropRecord], and false for any other record.
+func (r *record) dropTime() (dropped int64, ok bool) {
+	if len(r.attempts) > 0 {
+		return 0, false
+	}
+	dropped, err := strconv.ParseInt(r.url, 10, 64)
+	return dropped, err == nil
 }
 
 // size returns an upper bound of the record's length in the file.

@@ -45,7 +45,7 @@ func TestVersion1StaysReadable(t *testing.T) {
 			`"time":"2026-01-02T03:05:05.000000006Z","status":204,"error":"","duration_ms":0,"next_attempt":null},` +
 			`{"event_id":"é1","topic":"orders.eu","offset":300,"url":"https://a.example/old","attempt":1,` +
 			`"time":"2026-01-02T03:04:05.000000006Z","status":503,"error":"503 Service Unavailable","response":"later","duration_ms":1500,` +
-			`"next_attempt":"2026-01-02T03:04:07Z"}],"Lost":1767319445000000006},{"attempts":700,"delivered":400,"failed":300,"dead":2}]`
+			`"next_attempt":"2026-01-02T03:04:07Z"}],"EndsWithFirst":true,"Lost":1767319445000000006,"Silent":false},{"attempts":700,"delivered":400,"failed":300,"dead":2}]`
 		if string(got) != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -77,7 +77,7 @@ func FuzzRecords(f *testing.F) {
 	f.Add(body)
 	readRecords(bytes.NewReader(body), int64(len(body)), func(r *record) { f.Add(appendRecord(nil, r)[frameSize:]) })
 	f.Fuzz(func(t *testing.T, input []byte) {
-		c := contents{table: newTable()}
+		c := newContents(defaultPlaces)
 		visit := func(r *record) {
 			if again, ok := parsePayload(appendRecord(nil, r)[frameSize:]); !ok || !reflect.DeepEqual(&again, r) {
 				t.Errorf("got %+v after encoding %+v", again, r)
@@ -89,7 +89,7 @@ func FuzzRecords(f *testing.F) {
 			visit(&r)
 		}
 		for _, h := range c.table.histories {
-			if got := newest(h.runs, &protocol.WebhookAttemptQuery{Limit: maxPerWebhook}); len(got) != h.count {
+			if got := newest(h.runs, &protocol.WebhookAttemptQuery{Limit: sharedAttempts}).Attempts; len(got) != h.count {
 				t.Errorf("got %d attempts, want %d", len(got), h.count)
 			}
 		}

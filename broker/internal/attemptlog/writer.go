@@ -46,7 +46,7 @@ func (w *writer) run(ctx context.Context) {
 // load reports whether the file may be written.
 func (w *writer) load(ctx context.Context) bool {
 	for began, tries := time.Now(), 1; ; tries++ {
-		c, err := load(w.Path, w.Expected)
+		c, err := load(w.Path, w.Expected, w.places)
 		if errors.Is(err, errUnreadable) && tries >= readTries {
 			err = nil // what could be read stands
 		} else if errors.Is(err, errUnreadable) && c.file != nil {
@@ -63,7 +63,7 @@ func (w *writer) load(ctx context.Context) bool {
 		}
 		w.report(err)
 		if errors.Is(err, errNewer) {
-			w.source.restore(&contents{table: newTable()})
+			w.source.restore(newContents(w.places))
 			return false
 		}
 		if !sleep.For(ctx, retryPeriod) {

@@ -27,37 +27,53 @@ func newAttempt(event *protocol.Event, url string, number int, r *sender.Result)
 	return a
 }
 
+// mayRepeat reports whether an event may have had attempts that the reader has not counted. A replay and a redelivery
+// count from 1 again, and so does a new leader if its predecessor's progress was not replicated. d.mu is held.
+func (n *reader) mayRepeat(event *protocol.Event) bool {
+	since := n.lead.since
+	if n.epoch > 1 {
+		since = n.started
+	}
+	return n.redelivery != nil || event.Time < since.UnixNano()
+}
+
 // Attempts lists the newest attempts of all nodes.
 func (d *Dispatcher) Attempts(ctx context.Context, id string, q protocol.WebhookAttemptQuery) protocol.WebhookAttempts {
-	all, lost := []protocol.WebhookAttempt{}, int64(0)
+	var pages []attemptlog.Page
 	for _, r := range d.askAll(ctx, question{ID: id, Attempts: &q}) {
-		if all, lost = append(all, r.Attempts...), max(lost, r.Lost); r.silent {
-			lost = attemptlog.Undated
-		}
+		pages = append(pages, r.page())
 	}
-	slices.SortStableFunc(all, func(a, b protocol.WebhookAttempt) int { return b.Time.Compare(a.Time) })
-	all = all[:min(q.Limit, len(all))]
-	endsAfterLoss := len(all) > 0 && len(all) == q.Limit && all[len(all)-1].Time.UnixNano() > lost
-	return protocol.WebhookAttempts{Attempts: all, Incomplete: lost != 0 && !endsAfterLoss}
+	return attemptlog.Merge(pages, &q, d.now())
+}
+
+// page returns the reply's part of a history. An older node drops attempts without saying so, and takes a pattern for a
+// topic, so any of its attempts may be missing.
+func (r *reply) page() attemptlog.Page {
+	page := attemptlog.Page{Attempts: r.Attempts, EndsWithFirst: r.EndsWithFirst, Lost: r.Lost, Silent: r.silent}
+	if !r.silent && !r.ReportsDrops {
+		page.Lost = attemptlog.Undated
+	}
+	return page
 }
 
 // recall adds this node's part of a webhook's history to a reply.
 func (d *Dispatcher) recall(q *question, r *reply) {
+	r.ReportsDrops = q.Attempts != nil
 	w := d.node.Catalog().Webhook(q.ID)
 	if w == nil {
-		if q.Attempts != nil && d.history.MayHave(q.ID) { // this node's catalog is behind its log
-			r.Lost = attemptlog.Undated
+		if q.Attempts != nil { // this node's catalog may be behind its log
+			r.Lost = d.history.Unlisted(q.ID)
 		}
 		return
 	}
 	if r.Stats = d.history.Totals(historyKey(w)); q.Attempts != nil {
 		page := d.history.Find(historyKey(w), q.Attempts)
-		r.Attempts, r.Lost = page.Attempts, page.Lost
+		r.Attempts, r.EndsWithFirst, r.Lost = page.Attempts, page.EndsWithFirst, page.Lost
 	}
 }
 
-// historyKeeper does the work on the attempt log that needs a confirmed catalog: it erases deleted webhooks, and dates a
-// loss by the cluster's time.
+// historyKeeper does the work on the attempt log that needs the cluster: it erases deleted webhooks by a confirmed catalog,
+// and dates a loss once the cluster's time is known.
 type historyKeeper struct {
 	d      *Dispatcher
 	opened time.Time
@@ -83,26 +99,37 @@ func (k *historyKeeper) startIfDue() {
 	defer k.d.mu.Unlock()
 	k.d.spawn(func() {
 		defer k.busy.Store(false)
-		if k.check(current, undated) {
+		dated := !undated || k.dateLoss()
+		erased := k.eraseDeleted(current)
+		if dated && erased {
 			k.catalog, k.arrivals = current, arrivals
 		}
 		k.nextAt = time.Now().Add(historyPeriod)
 	})
 }
 
-// check reports whether it has finished. A webhook that was in the log before a confirmation, and is not in the catalog
-// after it, has been deleted.
-func (k *historyKeeper) check(current *catalog.Catalog, undated bool) bool {
+// dateLoss reports whether the cluster's time was known.
+func (k *historyKeeper) dateLoss() bool {
+	now, err := k.d.options.KnownTime()
+	if err != nil {
+		return false
+	}
+	k.d.history.DateLoss(now.Add(-time.Since(k.opened)))
+	return true
+}
+
+// eraseDeleted reports whether it has finished. A webhook that was in the log before a confirmation, and is not in the
+// catalog after it, has been deleted.
+func (k *historyKeeper) eraseDeleted(current *catalog.Catalog) bool {
 	d := k.d
 	unknown := withoutRegistered(d.history.Keys(), current)
-	if len(unknown) == 0 && !undated {
+	if len(unknown) == 0 {
 		return true
 	}
 	if d.confirmer.confirm(d.running, time.Now()) != nil {
 		return false
 	}
 	d.history.Erase(withoutRegistered(unknown, d.node.Catalog()))
-	d.history.DateLoss(d.now().Add(-time.Since(k.opened)))
 	return true
 }
 

@@ -62,7 +62,7 @@ func (n *Node) openWebhooks(run context.Context) error {
 		Proxy: n.cfg.WebhookProxy, Origin: n.cfg.WebhookOrigin, AllowHosts: n.cfg.WebhookAllowHosts, Formats: n.pusher.webhookFormats(),
 		AllowPrivate: n.cfg.WebhookAllowPrivate, AllowHTTP: n.cfg.WebhookAllowHTTP, NoVerify: n.cfg.WebhookNoVerify, Now: n.clock.Now,
 		Connections: n.cfg.outboundConnections(), AskStorage: w.askStorage,
-		HistoryFile: n.dir.File(webhookHistoryFile), Restarted: n.dir.WasMember(), SpareBytes: w.spareBytes,
+		HistoryFile: n.dir.File(webhookHistoryFile), Restarted: n.dir.WasMember(), SpareBytes: w.spareBytes, KnownTime: n.control.Now,
 	})
 	n.wg.Go(func() { w.keepKey(run) })
 	return nil
