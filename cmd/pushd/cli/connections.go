@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -50,7 +49,7 @@ func listConnections(c *cli.Context, cl *client.Client, p *printer) error {
 		if more := v.TopicCount - len(v.Topics); more > 0 {
 			topics += fmt.Sprintf(" and %d more", more)
 		}
-		return []string{v.ID, orDash(v.Addr), orDash(v.Sub), string(v.Transport), v.Since.Local().Format(time.DateTime), fmt.Sprint(v.PendingBytes), orDash(topics)}
+		return []string{v.ID, orDash(v.Addr), orDash(v.Sub), string(v.Transport), formatTime(v.Since), fmt.Sprint(v.PendingBytes), orDash(topics)}
 	})
 }
 

@@ -96,10 +96,10 @@ func printConsumerEvents(p *printer, found protocol.ConsumerEventList) error {
 		until := "-"
 		for _, at := range []time.Time{e.LeaseEnds, e.NextAttempt} {
 			if !at.IsZero() {
-				until = at.Format(time.RFC3339)
+				until = formatTime(at)
 			}
 		}
-		return []string{e.Topic, fmt.Sprint(e.Offset), e.Time.Format(time.RFC3339), e.State, until, fmt.Sprint(e.Attempts), orDash(e.Worker), orDash(e.LastError)}
+		return []string{e.Topic, fmt.Sprint(e.Offset), formatTime(e.Time), e.State, until, fmt.Sprint(e.Attempts), orDash(e.Worker), orDash(e.LastError)}
 	})
 }
 

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -41,7 +40,7 @@ func listDevices(c *cli.Context, cl *client.Client, p *printer) error {
 		return err
 	}
 	return list(p, all, all.Devices, []string{"ID", "SERVICE", "SUB", "CREATED"}, func(d protocol.Device) []string {
-		return []string{d.ID, d.Service, input.EscapeLine(d.Sub), d.Created.Local().Format(time.DateTime)}
+		return []string{d.ID, d.Service, input.EscapeLine(d.Sub), formatTime(d.Created)}
 	})
 }
 

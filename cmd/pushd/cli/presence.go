@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -47,7 +46,7 @@ func runPresence(c *cli.Context, cl *client.Client, p *printer) error {
 		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %d members in total; continue with --after %s\n", whole.Count, shellWord(whole.Next))
 	}
 	return list(p, whole, whole.Members, []string{"MEMBER", "CONNECTIONS", "SINCE", "NODES", "INFO", "STATUS"}, func(m protocol.Member) []string {
-		return []string{m.ID, fmt.Sprint(m.Connections), m.Since.Local().Format(time.DateTime), strings.Join(m.Nodes, ", "), string(m.Info), string(m.Status)}
+		return []string{m.ID, fmt.Sprint(m.Connections), formatTime(m.Since), strings.Join(m.Nodes, ", "), string(m.Info), string(m.Status)}
 	})
 }
 

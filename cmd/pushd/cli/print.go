@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -107,6 +108,9 @@ func (p *printer) json(v any) error {
 	}
 	return enc.Encode(v)
 }
+
+// formatTime formats every time in a table. It uses UTC, as the server's JSON does.
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 func orDash(s string) string {
 	if s == "" {

@@ -12,7 +12,6 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -75,7 +74,7 @@ func printPublished(p *printer, result protocol.Published) error {
 		return printScheduleResult(p, result)
 	}
 	return list(p, result, []protocol.Published{result}, []string{"TOPIC", "OFFSET", "ID", "TIME"}, func(r protocol.Published) []string {
-		return []string{r.Topic, fmt.Sprint(r.Offset), r.ID, r.Time.Format("15:04:05.000")}
+		return []string{r.Topic, fmt.Sprint(r.Offset), r.ID, formatTime(r.Time)}
 	})
 }
 
@@ -228,7 +227,7 @@ func summarizeLines(c *cli.Context, p *printer, topic string, count int, last pr
 	text := fmt.Sprintf("%d events published to %s, the last at offset %d", count, topic, last.Offset)
 	if !last.Due.IsZero() {
 		summary = map[string]any{"topic": topic, "events": count, "last_due": last.Due}
-		text = fmt.Sprintf("%s scheduled in %s, the last due at %s", counted(uint64(count), "event"), topic, last.Due.Format(time.RFC3339))
+		text = fmt.Sprintf("%s scheduled in %s, the last due at %s", counted(uint64(count), "event"), topic, formatTime(last.Due))
 	}
 	switch p.format {
 	case "ndjson":

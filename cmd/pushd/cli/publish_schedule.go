@@ -66,6 +66,6 @@ func printScheduleResult(p *printer, r protocol.Published) error {
 	}
 	result := scheduleResult{Topic: r.Topic, ID: r.ID, Key: r.ScheduleKey, Due: r.Due, Replaced: r.Replaced, Duplicate: r.Duplicate}
 	return list(p, result, []scheduleResult{result}, []string{"TOPIC", "KEY", "DUE", "STATE"}, func(r scheduleResult) []string {
-		return []string{r.Topic, r.Key, r.Due.Format(time.RFC3339), state}
+		return []string{r.Topic, r.Key, formatTime(r.Due), state}
 	})
 }

@@ -121,7 +121,7 @@ func printDeadLetters(p *printer, page wire.Page) error {
 	}
 	return list(p, page, page.Events, row("TIME", "TOPIC", "OFFSET", "REDELIVERY", "REASON", "ERROR"), func(e wire.Envelope) []string {
 		h := e.Headers
-		return row(e.Time.Format(time.RFC3339), h["pushd-dead-topic"], h["pushd-dead-offset"], orDash(h["pushd-dead-redelivery"]), h["pushd-dead-reason"], orDash(h["pushd-dead-error"]))
+		return row(formatTime(e.Time), h["pushd-dead-topic"], h["pushd-dead-offset"], orDash(h["pushd-dead-redelivery"]), h["pushd-dead-reason"], orDash(h["pushd-dead-error"]))
 	})
 }
 

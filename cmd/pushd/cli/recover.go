@@ -138,7 +138,7 @@ func orNone(at time.Time) string {
 	if at.IsZero() {
 		return "-"
 	}
-	return at.Format(time.RFC3339Nano)
+	return formatTime(at)
 }
 
 func recoverCluster(c *cli.Context, p *printer) error {

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -50,7 +49,7 @@ func listRejections(c *cli.Context, cl *client.Client, p *printer) error {
 	return list(p, all, all.Rejections, head, func(r protocol.Rejection) []string {
 		// Anyone can cause a rejection, so its text is escaped in pipes too.
 		return withSource(orDash(input.EscapeLine(r.Source)),
-			r.Time.Local().Format(time.TimeOnly), r.Node, string(r.Operation), string(r.Transport), orDash(input.EscapeLine(r.Topic)),
+			formatTime(r.Time), r.Node, string(r.Operation), string(r.Transport), orDash(input.EscapeLine(r.Topic)),
 			orDash(input.EscapeLine(r.Sub)), fmt.Sprint(r.Count), string(r.Code), input.EscapeLine(r.Detail),
 		)
 	})

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -67,7 +66,7 @@ func listScheduled(c *cli.Context, cl *client.Client, p *printer) error {
 		Next      string         `json:"next,omitempty"`
 	}{rows, q.After}
 	return list(p, whole, rows, []string{"TOPIC", "KEY", "DUE", "TYPE", "BYTES"}, func(r scheduledRow) []string {
-		return []string{r.Event.Topic, r.Key, r.Due.Format(time.RFC3339), orDash(r.Event.Type), fmt.Sprint(len(r.Event.Data))}
+		return []string{r.Event.Topic, r.Key, formatTime(r.Due), orDash(r.Event.Type), fmt.Sprint(len(r.Event.Data))}
 	})
 }
 

@@ -243,7 +243,7 @@ func (s snapshotTopics) named(topic string) *topicOfSnapshot {
 func (t topicOfSnapshot) cells() []string {
 	newest := "-"
 	if t.Events > 0 {
-		newest = t.Newest.Format(time.RFC3339)
+		newest = formatTime(t.Newest)
 	}
 	return []string{t.Topic, fmt.Sprint(t.Events), fmt.Sprint(t.First), fmt.Sprint(t.Last), fmt.Sprint(t.Bytes), newest, fmt.Sprint(t.Scheduled)}
 }
@@ -303,7 +303,7 @@ func inspectSnapshot(c *cli.Context, p *printer) error {
 	}
 	slices.SortFunc(rows, func(a, b topicOfSnapshot) int { return cmp.Compare(a.Topic, b.Topic) })
 	_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: snapshot verified; taken %s from cluster %s with %d partitions and %d policies\n",
-		head.Taken.Format(time.RFC3339), head.ClusterID, head.Partitions, len(head.Policies))
+		formatTime(head.Taken), head.ClusterID, head.Partitions, len(head.Policies))
 	noteSnapshotExtras(c, "it contains", extras.Webhooks, extras.Revocations, extras.Consumers, extras.Scheduled)
 	if extras.Secrets {
 		_, _ = fmt.Fprintln(c.App.ErrWriter, "pushctl: it contains unencrypted webhook secrets")

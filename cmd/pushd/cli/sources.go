@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -24,7 +23,7 @@ func listSources(c *cli.Context, cl *client.Client, p *printer) error {
 	return list(p, all, all.Sources, []string{"NAME", "SCHEME", "TOPIC", "SECRETS", "REJECTED", "LAST REJECTION"}, func(s protocol.Source) []string {
 		last := "-"
 		if r := s.LastRejection; r != nil {
-			last = fmt.Sprintf("%s on %s: %s", r.Time.Local().Format(time.TimeOnly), r.Node, input.EscapeLine(r.Detail))
+			last = fmt.Sprintf("%s on %s: %s", formatTime(r.Time), r.Node, input.EscapeLine(r.Detail))
 		}
 		return []string{s.Name, s.Scheme, s.Topic, fmt.Sprint(s.Secrets), fmt.Sprint(s.Rejected), last}
 	})

@@ -117,8 +117,8 @@ func printRevocations(p *printer, whole any, rows []protocol.Revocation) error {
 	return list(p, whole, rows, []string{"SUB", "JTI", "ISSUED BEFORE", "UNTIL"}, func(r protocol.Revocation) []string {
 		until := "permanent"
 		if !r.Until.IsZero() {
-			until = r.Until.Format(time.RFC3339)
+			until = formatTime(r.Until)
 		}
-		return []string{orDash(r.Subject), orDash(r.TokenID), r.Before.Format(time.RFC3339), until}
+		return []string{orDash(r.Subject), orDash(r.TokenID), formatTime(r.Before), until}
 	})
 }

@@ -263,7 +263,7 @@ func attemptFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.IntFlag{Name: "limit", Value: 20, Usage: "list at most `N` attempts"},
 		&cli.BoolFlag{Name: "failed", Usage: "only attempts without a 2xx response"},
-		&cli.StringFlag{Name: "topic", Usage: "only attempts for events of `TOPIC`"},
+		&cli.StringFlag{Name: "topic", Usage: "only attempts for events of `TOPIC`, which may be a pattern"},
 		&cli.StringFlag{Name: "event-id", Usage: "only attempts for the event with this `ID`"},
 	}
 }
@@ -276,11 +276,11 @@ func listAttempts(c *cli.Context, cl *client.Client, p *printer, id string) erro
 		return err
 	}
 	if all.Incomplete {
-		warnf(c, "attempts may be missing: a node did not respond, or lost some in a crash or upgrade")
+		warnf(c, "%s", all.Warning())
 	}
 	return list(p, all, all.Attempts, []string{"TIME", "TOPIC", "OFFSET", "ATTEMPT", "STATUS", "DURATION", "ERROR", "RESPONSE"}, func(a protocol.WebhookAttempt) []string {
 		return []string{
-			a.Time.Format("15:04:05.000"), a.Topic, fmt.Sprint(a.Offset), fmt.Sprint(a.Attempt), statusOf(a.Status),
+			formatTime(a.Time), a.Topic, fmt.Sprint(a.Offset), fmt.Sprint(a.Attempt), statusOf(a.Status),
 			fmt.Sprint(a.DurationMS, " ms"), orDash(a.Error), orDash(excerpt(p, a.Response)),
 		}
 	})
