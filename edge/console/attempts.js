@@ -10,16 +10,15 @@ import { eventLink } from "./delivery.js";
 
 const ROWS = 50;
 const FILTERS = ["event_id", "topic", "failed"];
-const INCOMPLETE = "Attempts and totals may be incomplete: a node did not respond, or lost some in a crash or upgrade.";
 
 /** The search is part of the address, so that a result can be linked. @param {string} id @param {URLSearchParams} query @param {AbortSignal} signal */
 export function attemptsSection(id, query, signal) {
   const path = "/v1/webhooks/" + encodeURIComponent(id), list = h("div"), filters = filtersOf(query);
   const load = async () => {
-    /** @type {{attempts: Attempt[], incomplete?: boolean}} */
-    const { attempts, incomplete } = await api(`${path}/attempts?${new URLSearchParams([...filters, ["limit", String(ROWS)]])}`, { signal });
-    const none = filters.size ? "No matching attempts. The log has only the latest ones." : incomplete ? "No attempts found." : "No attempts yet.";
-    put(list, incomplete && h("p.finding.warn", {}, INCOMPLETE),
+    /** @type {{attempts: Attempt[], incomplete?: boolean, complete_since?: string}} */
+    const { attempts, incomplete, complete_since } = await api(`${path}/attempts?${new URLSearchParams([...filters, ["limit", String(ROWS)]])}`, { signal });
+    const none = filters.size ? "No matching attempts. An event that still waits has none yet." : incomplete ? "No attempts found." : "No attempts yet.";
+    put(list, incomplete && h("p.finding.warn", {}, missing(complete_since)),
       table("Attempts", ["Status", "Event", "Attempt", "Time", "Event ID", "Response", ""], attempts.map((a) => [
         status(a), event(a), number(a.attempt), when(a.time), h("code.name", {}, a.event_id),
         !succeeded(a) && h("code.response", {}, a.response || a.error), button("Details…", () => showAttempt(a, path, load)),
@@ -28,6 +27,13 @@ export function attemptsSection(id, query, signal) {
   };
   repeat(signal, 3000, list, load);
   return h("section", {}, h("h2", {}, "Latest attempts"), searchForm(id, filters), list);
+}
+
+/** Says which attempts an incomplete list may lack. @param {string|undefined} completeSince @returns {string} */
+function missing(completeSince) {
+  if (!completeSince) return "Attempts may be missing: a node did not respond.";
+  const roundedUp = Math.ceil(Date.parse(completeSince) / 1000) * 1000;
+  return `Attempts before ${when(roundedUp)} may be missing.`;
 }
 
 /** @param {URLSearchParams|FormData} values */
@@ -44,7 +50,7 @@ function searchForm(id, filters) {
   };
   const form = /** @type {HTMLFormElement} */ (h("form.bar", { role: "search", onsubmit },
     field({ name: "event_id", label: "Event ID", type: "search", value: filters.get("event_id") ?? "" }),
-    field({ name: "topic", label: "Topic", type: "search", value: filters.get("topic") ?? "", placeholder: "orders.eu" }),
+    field({ name: "topic", label: "Topic", type: "search", value: filters.get("topic") ?? "", placeholder: "orders.*" }),
     h("button", {}, "Search"),
     h("label.check", {}, h("input", { type: "checkbox", name: "failed", value: "1", checked: filters.has("failed"), onchange: () => form.requestSubmit() }), "Failed only")));
   return form;

@@ -29,10 +29,11 @@ export function listTopics(main, query, signal) {
     const { items, next } = await scan("topics", withActive(query), (t) => prefix || !t.topic.startsWith("$"), sort ? Infinity : limit, signal);
     const topics = sort ? items.sort((a, b) => b[sort] - a[sort]).slice(0, limit) : items;
     const render = () => asked === query && put(list,
+      sort && items.length > limit && h("p.quiet", {}, `Top ${limit} of ${next ? "the first " : ""}${number(items.length)} topics. Enter a prefix to narrow the list.`),
       table("Topics", ["Topic", "Events", "Size", "Subscribers", "Last offset", "Last event"],
         topics.map((t) => [[topicLink(t.topic), " ", t.ended && badge("ended", "off"), " ", t.has_members && badge("has members", "good")], number(t.events), bytes(t.bytes), number(t.readers), number(t.last_offset), when(times.get(versionOf(t))) || "–"]),
         prefix ? ["No topic has this prefix. Open ", topicLink(prefix), " to publish to it."] : "No topics. The first publish creates a topic."),
-      sort ? items.length > limit && h("p.quiet", {}, `Top ${limit} of ${next ? "the first " : ""}${number(items.length)} topics. Enter a prefix to narrow the list.`) : pager("#/topics", query, next));
+      !sort && pager("#/topics", query, next));
     if (!times.size) render();
     times = await lastEventTimes(topics, times, signal);
     render();

@@ -23,7 +23,7 @@ function showTopic(main, topic, query, signal) {
     } catch (err) {
       if (err.code !== "no_such_topic" && err.status !== 403) throw err;
       publisher.hidden = false;
-      put(top, h("p.quiet", {}, err.status === 403 ? "Topic details require the admin permission on $topics." : "This topic does not exist. The first publish creates it."), ...describe(topic));
+      put(top, h("p.quiet", {}, err.status === 403 ? "Topic details require the admin permission on $topics." : "No stored events."), ...describe(topic));
     }
   };
   put(publisher, !topic.startsWith("$") && publish(topic, load));

@@ -87,7 +87,7 @@ func TestTheConsoleShowsPermissionsSendersAndEndedTopics(t *testing.T) {
 	u.visits("webhooks", "No webhooks.")
 	u.visits("pusher", "No Pusher apps.")
 
-	u.visits("topics/hello", "This topic does not exist", "live 0 events")
+	u.visits("topics/hello", "No stored events", "live 0 events")
 	u.presses("New event")
 	u.presses("Publish", "from "+markup)
 	u.presses("1 ", "Sender "+markup, "paused")

@@ -98,7 +98,7 @@ func TestTheConsoleFindsEachAttemptAfterRestartsAndACrash(t *testing.T) {
 	wantHistory(victim, id, before, true)
 
 	u := openConsole(t, b, harness.Another(nodes, victim), victim)
-	u.visits("webhooks/"+id, fmt.Sprint("Totals ", before.stats.Delivered, " delivered"), "may be incomplete")
+	u.visits("webhooks/"+id, fmt.Sprint("Totals ", before.stats.Delivered, " delivered"), "Attempts before ", " may be missing.")
 	u.presses("More")
 	u.photographs("history")
 	for i := range events {

@@ -134,7 +134,7 @@ func (u *consoleUser) usesOverview() {
 func (u *consoleUser) usesTopics() {
 	u.t.Helper()
 	hello, help := u.node.Name+".hello", u.node.Name+".help"
-	u.visits("topics/"+hello, "This topic does not exist", "live 0 events")
+	u.visits("topics/"+hello, "No stored events", "live 0 events")
 	u.presses("New event")
 	u.fills("Payload", `{"by":"console"}`)
 	u.fills("Event type", "created")
@@ -170,7 +170,7 @@ func (u *consoleUser) usesTopics() {
 	u.presses("First page", hello+" 1")
 	u.asks(http.MethodPost, "/v1/topics/"+help+"/events", "2")
 	u.fills("Sort by", "events")
-	u.sees(help+" 2", "Top 1 of 2 topics")
+	u.sees(help+" 2", "Top 1 of 2 topics. Enter a prefix to narrow the list. Topic Events")
 	u.presses("Tail all topics", "live 0 events")
 	u.asks(http.MethodPost, "/v1/topics/"+help+"/events", "3")
 	u.presses("3 ", "Topic "+help)
