@@ -45,7 +45,11 @@ type model struct {
 
 func TestMergedPagesAgreeWithAModel(t *testing.T) {
 	outcome := map[string]int{}
-	for seed := range uint64(12) {
+	seeds := uint64(30)
+	if testing.Short() {
+		seeds = 5
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &model{t: t, random: rand.New(rand.NewPCG(seed, 0)), outcome: outcome}
