@@ -40,6 +40,7 @@ func addPusher(o *Options) *pusher.Service {
 	service := pusher.New(pusher.Options{
 		Broker: o.Broker.(*broker.Broker), Presence: o.Presence, Policies: coveringPolicy{},
 		Catalog: func() *catalog.Catalog { return c }, Log: slog.New(slog.DiscardHandler),
+		Ask: func(context.Context, []byte) ([][]byte, []string) { return nil, nil },
 	})
 	service.SetApps([]pusher.App{pusherApp})
 	o.Sockets, o.Routes = service.Sockets(), service.Routes

@@ -68,7 +68,7 @@ func TestEveryTransportCountsForItsUser(t *testing.T) {
 			shared := s.stream("/v1/events?subscribe=topic%3Da", as("shared")...)
 			shared.first()
 			waiting := s.raw()
-			waiting.write(getAt("/v1/events?topic=a&after=earliest&wait=50s&limit=1", "Authorization: Bearer "+tokenFor(t, "waits")))
+			waiting.write(getAt("/v1/events?topic=a&after=earliest&wait=50s&limit=1", "Authorization: Bearer "+tokenFor(t, "waits")+"\r\n"))
 			s.wantUser(subject("waits"), "[long_poll] connections=1 requests=1")
 
 			s.publishAs(tokenFor(t, "backend"), "a", "one")
@@ -97,7 +97,7 @@ func TestRepeatedRequestsOnOneConnectionCountForEachUser(t *testing.T) {
 	s.publishAs(tokenFor(t, "other"), "b", "x")
 	for range 5 { // the later ones take shortcuts
 		proxy.ask("POST /v1/topics/a/events HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nAuthorization: Bearer "+tokens["ann"]+"\r\n\r\nx", 201)
-		proxy.ask(getAt("/v1/events?topic=b&after="+cursor, "Authorization: Bearer "+tokens["bob"]), 200)
+		proxy.ask(getAt("/v1/events?topic=b&after="+cursor, "Authorization: Bearer "+tokens["bob"]+"\r\n"), 200)
 	}
 	s.wantUser(subject("ann"), "[http] requests=5 published=5")
 	s.wantUser(subject("bob"), "[poll] requests=5 sent=5")

@@ -15,12 +15,18 @@ export function show(main, { query, signal }) {
     const matches = (c) => (transport ? transport === "all" || c.transport === transport : c.transport !== "http");
     const { items: connections, total, next, missing } = await scan("connections", query, matches, rowLimit(query), signal);
     put(list, h("p.quiet", {}, `Showing ${connections.length} of ${count(total, "connection")}` + (missing ? `. Excludes ${missing.join(", ")}: no response.` : "")),
-      table("Connections", ["Address", "User", "Transport", "Topics", "Node", "Since", "Buffered", ""], connections.map((c) => [
-        c.addr || "local", c.sub, TRANSPORTS[c.transport] ?? c.transport, c.topics.join(", ") + (c.topic_count > c.topics.length ? ` and ${c.topic_count - c.topics.length} more` : ""),
-        c.node, when(c.since), c.pending_bytes ? bytes(c.pending_bytes) : "", button("Disconnect…", () => disconnect(c, load), { "aria-label": `Disconnect ${c.sub || c.addr}…` }),
-      ]), next ? "No matches yet. The search continues on the next page." : "No matching connections."), pager("#/connections", query, next));
+      connectionTable(connections, load, next ? "No matches yet. The search continues on the next page." : "No matching connections."), pager("#/connections", query, next));
   };
   repeat(signal, 3000, list, load);
+}
+
+/** @param {any[]} connections @param {() => Promise<void>} load follows a disconnect @param {string} empty @returns {HTMLElement} */
+export function connectionTable(connections, load, empty) {
+  return table("Connections", ["Address", "User", "Transport", "Topics", "Filters", "Node", "Since", "Buffered", ""], connections.map((c) => [
+    c.addr || "local", c.sub, TRANSPORTS[c.transport] ?? c.transport, c.topics.join(", ") + (c.topic_count > c.topics.length ? ` and ${c.topic_count - c.topics.length} more` : ""),
+    c.filters?.length ? h("span.name", {}, c.filters.join(", ")) : "",
+    c.node, when(c.since), c.pending_bytes ? bytes(c.pending_bytes) : "", button("Disconnect…", () => disconnect(c, load), { "aria-label": `Disconnect ${c.sub || c.addr}…` }),
+  ]), empty);
 }
 
 async function disconnect(c, load) {

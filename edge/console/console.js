@@ -6,7 +6,7 @@ const GROUPS = {
   Status: [["", "Overview", "./overview.js"], ["cluster", "Cluster", "./cluster.js"]],
   Events: [["topics", "Topics", "./topics.js"], ["policies", "Policies", "./policies.js"], ["sources", "Sources", "./sources.js"]],
   Delivery: [["webhooks", "Webhooks", "./webhooks.js"], ["consumers", "Consumers", "./consumers.js"]],
-  Clients: [["connections", "Connections", "./connections.js"], ["rejections", "Rejections", "./rejections.js"], ["presence", "Presence", "./presence.js"], ["pusher", "Pusher apps", "./pusher.js"]],
+  Clients: [["users", "Users", "./users.js"], ["connections", "Connections", "./connections.js"], ["rejections", "Rejections", "./rejections.js"], ["presence", "Presence", "./presence.js"], ["pusher", "Pusher apps", "./pusher.js"]],
   Access: [["tokens", "Tokens", "./tokens.js"], ["revocations", "Revocations", "./revocations.js"]],
 };
 const PAGES = Object.values(GROUPS).flat();

@@ -16,8 +16,7 @@ export function show(main, { query, signal }) {
     const matching = latest.rejections.filter((r) => [r.topic, r.sub, r.source, r.code, r.detail, r.operation, r.node].join("\n").toLowerCase().includes(text));
     put(list, latest.missing?.length && h("p.quiet", {}, `Excludes ${latest.missing.join(", ")}: no response.`),
       matching.length > limit && h("p.quiet", {}, `Newest ${limit} of ${count(matching.length, "rejection")}. Enter a filter to narrow the list.`),
-      table("Rejections", ["Request", "Time", "Topic", "User", "Source", "Missing permission", "Cause", "Count", "Node"], matching.slice(0, limit).map(cells),
-        text ? "No matching rejections." : "No recent rejections."));
+      rejectionTable(matching.slice(0, limit), text ? "No matching rejections." : "No recent rejections."));
   };
   const filter = field({ name: "q", label: "Filter", type: "search", value: query.get("q") ?? "", placeholder: "Topic, user, source or cause", oninput: render });
   put(main, h("h1", {}, "Rejections"), h("p", {}, "Connects, subscribes, publishes, pulls and inbound webhooks that a node refused in the last hour, newest first. Equal ones share a row."),
@@ -26,6 +25,11 @@ export function show(main, { query, signal }) {
     latest = await api("/v1/rejections", { signal });
     render();
   });
+}
+
+/** @param {Rejection[]} rejections @param {string} empty */
+export function rejectionTable(rejections, empty) {
+  return table("Rejections", ["Request", "Time", "Topic", "User", "Source", "Missing permission", "Cause", "Count", "Node"], rejections.map(cells), empty);
 }
 
 /** @param {Rejection} r */

@@ -35,17 +35,18 @@ export function show(main, { query, signal }) {
   repeat(signal, 5000, list, load);
 }
 
-async function revoke() {
+/** Asks which tokens to revoke. @param {string} [sub] the user to begin with */
+export async function revoke(sub = "") {
   const stored = await ask({
     title: "Revoke tokens", action: "Revoke", danger: true,
     text: "Every node rejects these tokens and closes their connections. Tokens issued afterwards are valid, so your backend decides whether the user can reconnect.",
     fields: [
       { name: "claim", label: "Type", options: CLAIMS },
-      { name: "exact", label: "ID", required: true, hint: "The exact value of the claim." },
+      { name: "exact", label: "ID", value: sub, required: true, hint: "The exact value of the claim." },
       { name: "hours", label: "Revocation expires", options: HOURS, hint: "Choose a time after the last affected token expires, or that token becomes valid again." },
     ],
     run: (/** @type {Record<string, string>} */ { claim, exact, hours }) =>
-      api(PATH, { method: "POST", body: { [claim]: exact.trim(), until: hours ? new Date(Date.now() + Number(hours) * HOUR_MS) : undefined } }),
+      api(PATH, { method: "POST", body: { [claim]: exact === sub ? sub : exact.trim(), until: hours ? new Date(Date.now() + Number(hours) * HOUR_MS) : undefined } }),
   });
   if (stored) notify(`Revoked ${nameOf(stored)}.`);
 }

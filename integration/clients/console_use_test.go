@@ -62,6 +62,7 @@ func (u *consoleUser) usesAll(victim *harness.Process, admin, reader string) []s
 	u.usesWebhooks()
 	u.expandsAnErrorPage()
 	u.usesConsumers()
+	u.usesUsers()
 	u.usesConnections()
 	u.usesRejections()
 	u.usesPusherApps()
@@ -77,7 +78,7 @@ func (u *consoleUser) usesAll(victim *harness.Process, admin, reader string) []s
 
 func (u *consoleUser) usesHeader(admin string) {
 	u.t.Helper()
-	for _, page := range []string{"Topics", "Policies", "Webhooks", "Consumers", "Connections", "Rejections", "Presence", "Pusher apps", "Cluster", "Tokens", "Revocations", "Overview"} {
+	for _, page := range []string{"Topics", "Policies", "Webhooks", "Consumers", "Users", "Connections", "Rejections", "Presence", "Pusher apps", "Cluster", "Tokens", "Revocations", "Overview"} {
 		u.presses(page)
 		u.shows("h1", page)
 	}

@@ -7,7 +7,7 @@ set -euo pipefail
 programs=(
 	chromium:chromium nginx:nginx haproxy:haproxy caddy:caddy promtool:prometheus /usr/sbin/pgbouncer:pgbouncer
 	nft:nftables ip:iproute2 systemd-analyze:systemd strace:strace mkfs.ext4:e2fsprogs
-	node:nodejs npm:npm php:php-cli curl:curl h2load:nghttp2-client gcc:build-essential git:git shellcheck:shellcheck zsh:zsh
+	node:nodejs npm:npm php:php-cli curl:curl jq:jq h2load:nghttp2-client gcc:build-essential git:git shellcheck:shellcheck zsh:zsh
 )
 case "${1:-}" in
 "") ;;

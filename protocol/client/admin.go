@@ -76,6 +76,17 @@ func (a *Admin) Rejections(ctx context.Context) (protocol.RejectionList, error) 
 	return list, err
 }
 
+// Users lists what the nodes remember of the users, API keys and addresses that match a query.
+func (a *Admin) Users(ctx context.Context, q protocol.UserQuery) (protocol.UserList, error) {
+	values := pageQuery("", q.Limit, "sub", q.Sub, "node", q.Node, "sort", string(q.Sort))
+	values.Del("after")
+	list, err := getJSON[protocol.UserList](ctx, a.client, "/v1/users?"+values.Encode())
+	if protocol.CodeOf(err) == protocol.NoSuchRoute {
+		err = protocol.UpgradePending.Errorf("%s is too old to list users; upgrade it", a.client.Server())
+	}
+	return list, err
+}
+
 // Disconnect closes the connection with an ID from [Admin.Connections].
 func (a *Admin) Disconnect(ctx context.Context, id string) error {
 	return a.delete(ctx, "/v1/connections/"+url.PathEscape(id))

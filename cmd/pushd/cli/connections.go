@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -44,12 +45,17 @@ func listConnections(c *cli.Context, cl *client.Client, p *printer) error {
 	if page.Next != "" {
 		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %d connections in total; continue with --after %s\n", page.Total, shellWord(page.Next))
 	}
-	return list(p, page, page.Connections, []string{"ID", "ADDRESS", "SUB", "TRANSPORT", "SINCE", "BUFFERED", "TOPICS"}, func(v protocol.Connection) []string {
+	head := []string{"ID", "ADDRESS", "SUB", "TRANSPORT", "SINCE", "BUFFERED", "TOPICS"}
+	if slices.ContainsFunc(page.Connections, func(v protocol.Connection) bool { return len(v.Filters) > 0 }) {
+		head = append(head, "FILTERS")
+	}
+	return list(p, page, page.Connections, head, func(v protocol.Connection) []string {
 		topics := strings.Join(v.Topics, " ")
 		if more := v.TopicCount - len(v.Topics); more > 0 {
 			topics += fmt.Sprintf(" and %d more", more)
 		}
-		return []string{v.ID, orDash(v.Addr), orDash(v.Sub), string(v.Transport), formatTime(v.Since), fmt.Sprint(v.PendingBytes), orDash(topics)}
+		filters := orDash(strings.Join(v.Filters, " "))
+		return []string{v.ID, orDash(v.Addr), orDash(v.Sub), string(v.Transport), formatTime(v.Since), fmt.Sprint(v.PendingBytes), orDash(topics), filters}[:len(head)]
 	})
 }
 

@@ -17,6 +17,7 @@ func TestANodeThatIsCutOffServesWhatNeedsNoQuorum(t *testing.T) {
 			}
 			for path, want := range map[string]int{
 				"/v1/connections":                      http.StatusOK,
+				"/v1/users":                            http.StatusOK,
 				"/v1/rejections":                       http.StatusOK,
 				"/v1/topics/" + simTopic + "/presence": http.StatusOK,
 				"/v1/consumers":                        http.StatusServiceUnavailable,

@@ -80,7 +80,7 @@ func TestDiskReadsWaitForTheLoopToTakeTheirResults(t *testing.T) {
 		h.OnDisk = true
 		for range 50 {
 			r, _ := h.fanout.source.Open(Read{Selectors: edgetest.Topics("a")}, Start{}, false)
-			h.fanout.ReadPage(r, loop.ID{}, &subscriber{rig: h})
+			h.fanout.ReadPage(r, loop.ID{}, &subscriber{rig: h, Client: h.Dial()})
 		}
 		synctest.Wait()
 		early := h.Pulls
