@@ -17,20 +17,32 @@ const baselineRounds = 9
 // BenchmarkCPUBesideBaseline compares the CPU time of three nodes with that of the program in PUSHD_BASELINE. Both clusters
 // run throughout, and take turns. No event has an id.
 func BenchmarkCPUBesideBaseline(b *testing.B) {
+	baseline := baselineProgram(b)
+	clusters := [2]*scaleLoad{startThreeNodes(b, harness.Binary), startThreeNodes(b, baseline)}
+	<-time.After(10 * time.Second) // leaders spread, and new formats come into use
+	compareCPU(b, clusters, []cpuWorkload{
+		{"idle", func(*scaleLoad) { <-time.After(4 * time.Second) }},
+		{"single", func(l *scaleLoad) { l.postAtEveryNode(500) }},
+		{"batches", func(l *scaleLoad) { l.publish(50_000, func(i int) string { return fmt.Sprint("batch.", i%100) }) }},
+	})
+}
+
+func baselineProgram(b *testing.B) string {
 	baseline := os.Getenv("PUSHD_BASELINE")
 	if baseline == "" {
 		b.Skip("PUSHD_BASELINE names no other build of pushd")
 	}
-	clusters := [2]*scaleLoad{startThreeNodes(b, harness.Binary), startThreeNodes(b, baseline)}
-	<-time.After(10 * time.Second) // leaders spread, and new formats come into use
-	for _, workload := range []struct {
-		name string
-		run  func(*scaleLoad)
-	}{
-		{"idle", func(*scaleLoad) { <-time.After(4 * time.Second) }},
-		{"single", func(l *scaleLoad) { l.postAtEveryNode(500) }},
-		{"batches", func(l *scaleLoad) { l.publish(50_000, func(i int) string { return fmt.Sprint("batch.", i%100) }) }},
-	} {
+	return baseline
+}
+
+type cpuWorkload struct {
+	name string
+	run  func(*scaleLoad)
+}
+
+// compareCPU runs each workload on this build and on the baseline in turns, and reports the median ratio.
+func compareCPU(b *testing.B, clusters [2]*scaleLoad, workloads []cpuWorkload) {
+	for _, workload := range workloads {
 		var used [2][]float64
 		var ratios []float64
 		for round := range baselineRounds {

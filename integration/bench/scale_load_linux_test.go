@@ -130,8 +130,10 @@ func (l *scaleLoad) subscribeTo(n, each int, fields string) {
 	l.subscribe("/v1/events", n, each, func(i int) string { return fmt.Sprintf(`{"id":%d,"subscribe":{%s}}`, i+1, fmt.Sprintf(fields, i)) })
 }
 
-func (l *scaleLoad) connect(path string) {
-	var dialer ws.Dialer
+func (l *scaleLoad) connect(path string) { l.connectWith(path, nil) }
+
+func (l *scaleLoad) connectWith(path string, header http.Header) {
+	dialer := ws.Dialer{Header: ws.HandshakeHeaderHTTP(header)}
 	if strings.HasPrefix(path, "/v1/") {
 		dialer.Protocols = []string{"pushd.v1.json"}
 	}
