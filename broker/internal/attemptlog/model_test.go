@@ -148,6 +148,7 @@ func (m *model) send(a modelAttempt) {
 	m.serial++
 	a.Offset, a.Status = m.serial, pick(m.random, []int{200, 500})
 	a.Took = time.Duration(m.random.IntN(400))*time.Millisecond + time.Duration(m.serial) // so that no two times are equal
+	a.URL = pick(m.random, []string{"https://a.example/", "https://b.example/"})          // each change begins a run
 	a.At = m.leader.now().Add(-a.Took)
 	m.leader.Add(a.key, &a.Attempt, protocol.WebhookStats{Attempts: 1})
 	m.leader.made = append(m.leader.made, a)
