@@ -40,7 +40,8 @@ type model struct {
 	keys    []Key
 	events  []modelAttempt // the latest attempt of each
 	serial  uint64
-	outcome map[string]int // how often each kind of page was checked
+	losses  map[Key]time.Time // the latest result of latestLoss so far
+	outcome map[string]int    // how often each kind of page was checked
 }
 
 func TestMergedPagesAgreeWithAModel(t *testing.T) {
@@ -52,7 +53,7 @@ func TestMergedPagesAgreeWithAModel(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := &model{t: t, random: rand.New(rand.NewPCG(seed, 0)), outcome: outcome}
+				m := &model{t: t, random: rand.New(rand.NewPCG(seed, 0)), losses: map[Key]time.Time{}, outcome: outcome}
 				m.run()
 			})
 		})
@@ -79,6 +80,11 @@ func (m *model) run() {
 			time.Sleep(time.Second)
 		}
 		m.step()
+		for _, key := range m.keys {
+			if loss := m.latestLoss(key); loss.After(m.losses[key]) {
+				m.losses[key] = loss
+			}
+		}
 		for range 8 {
 			m.check(pick(m.random, m.keys))
 		}
@@ -221,26 +227,33 @@ func (m *model) check(key Key) {
 		m.t.Fatalf("%+v: got the complete page %v, want an incomplete one, or %+v", q, offsetsOf(got.Attempts), want)
 	}
 	if !unknown {
-		m.checkCompleteness(got, want, q, m.latestLoss(key))
+		m.checkTime(key, got.CompleteSince)
+		m.checkCompleteness(got, want, q)
 	}
 }
 
-// checkCompleteness checks the time of a page, and that the page is not marked incomplete without a reason.
-func (m *model) checkCompleteness(got protocol.WebhookAttempts, want []modelAttempt, q *protocol.WebhookAttemptQuery, loss time.Time) {
-	since := loss
-	if !loss.IsZero() {
-		since = loss.Add(1)
+// checkTime checks that a list's time follows the latest loss. A restart can bring a dropped attempt back from the file,
+// and the time may then follow that attempt or not.
+func (m *model) checkTime(key Key, since time.Time) {
+	got := since
+	if !since.IsZero() {
+		got = since.Add(-1)
 	}
-	if !got.CompleteSince.Equal(since) {
-		m.t.Fatalf("%+v: got complete since %v, want %v", q, got.CompleteSince, since)
+	if least, most := m.latestLoss(key), m.losses[key]; got.Before(least) || got.After(most) {
+		m.t.Fatalf("%s: got a loss up to %v, want %v to %v", key.ID, got, least, most)
 	}
+}
+
+// checkCompleteness checks that a page is incomplete exactly if it covers time before its CompleteSince.
+func (m *model) checkCompleteness(got protocol.WebhookAttempts, want []modelAttempt, q *protocol.WebhookAttemptQuery) {
+	since := got.CompleteSince
 	var oldest modelAttempt
 	if len(want) > 0 {
 		oldest = want[len(want)-1]
 	}
 	reason := ""
 	switch {
-	case loss.IsZero():
+	case since.IsZero():
 		reason = "no loss"
 	case oldest.At.Before(since):
 	case len(want) == q.Limit:
