@@ -213,7 +213,9 @@ func TestACloseIsLoggedAtTheDebugLevel(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = file.Close() })
-	s := newGuarded(t, "", func(o *Options) { o.Log = slog.New(slog.NewTextHandler(file, &slog.HandlerOptions{Level: slog.LevelDebug})) })
+	s := newGuarded(t, "", func(o *Options) {
+		o.Log = slog.New(slog.NewTextHandler(file, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	})
 	stream := s.stream("/v1/events?topic=a", bearer(tokenFor(t, "ann\nx"))...)
 	stream.first()
 	stream.stop()
@@ -269,7 +271,9 @@ func TestAConnectionListsItsFilters(t *testing.T) {
 
 func TestARejectionNamesTheUserOfEveryValidSignature(t *testing.T) {
 	s := newRejecting(t)
-	claims := func(sub string, exp int) jwt.MapClaims { return jwt.MapClaims{"sub": sub, "exp": in(exp), "cap": mayAll} }
+	claims := func(sub string, exp int) jwt.MapClaims {
+		return jwt.MapClaims{"sub": sub, "exp": in(exp), "cap": mayAll}
+	}
 	revoked, notYet := token(t, claims("revoked", 3600)), claims("early", 3600)
 	notYet["nbf"] = in(1800)
 	var ticket protocol.Ticket
@@ -293,4 +297,3 @@ func TestARejectionNamesTheUserOfEveryValidSignature(t *testing.T) {
 	s.get("/v1/events?topic=b&ticket=" + ticket.Ticket).want(401)
 	wantSub("revoked")
 }
-
