@@ -58,7 +58,7 @@ func (s *Server) recordRequest(r *http.Request, who *auth.Principal, topic strin
 		topic = protocol.ConsumersTopic + "." + r.PathValue("name")
 	}
 	s.metrics.Rejections.Add(metrics.Attempt{
-		Operation: op, Transport: protocol.TransportHTTP, Topic: cmp.Or(topic, r.PathValue("topic")), Sub: subjectOf(who, err), Source: source,
+		Operation: op, Transport: protocol.TransportHTTP, Topic: cmp.Or(topic, r.PathValue("topic")), Sub: subjectOf(who, err), Source: source, RefusedToken: auth.SubjectOf(err) != "",
 		Addr: cmp.Or(s.identifier.Logins.Address(limits.ClientOf(r.Context()), r), limits.AddrOf(remoteAddr(r))),
 	}, api.ErrorOf(err))
 }
@@ -75,7 +75,7 @@ func (b batchRejections) Record(r *http.Request, topic string, err error) {
 func (t *readRoute) record(r *httpconn.Request, err error) {
 	s, conn, e := t.worker.server, r.Conn.Raw(), api.ErrorOf(err)
 	a := metrics.Attempt{
-		Operation: protocol.OperationSubscribe, Transport: protocol.TransportHTTP, Topic: r.PathValue("topic"), Sub: subjectOf(r.Principal, err),
+		Operation: protocol.OperationSubscribe, Transport: protocol.TransportHTTP, Topic: r.PathValue("topic"), Sub: subjectOf(r.Principal, err), RefusedToken: auth.SubjectOf(err) != "",
 		Addr: cmp.Or(s.identifier.Logins.Address(conn.Client, r.Request), limits.AddrOf(conn.Addr())),
 	}
 	over := users.Poll

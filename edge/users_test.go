@@ -74,12 +74,13 @@ func TestEveryTransportCountsForItsUser(t *testing.T) {
 			s.publishAs(tokenFor(t, "backend"), "a", "one")
 			s.do(http.MethodPost, "/v1/events", `[{"topic":"a","data":2},{"topic":"b","data":3},{"topic":"$no"}]`, as("backend")...)
 			s.get("/v1/events?topic=a", as("polls")...).want(200)
+			s.do(http.MethodHead, "/v1/events?topic=a", "", as("polls")...).want(200)
 			socket.event()
 			socket.event()
 			socket.send(`{"id":1,"publish":{"topic":"b","data":4}}`, `{"id":2,"history":{"topic":"b"}}`)
 
 			s.wantUser(subject("backend"), "[http] requests=2 published=3")
-			s.wantUser(subject("polls"), "[poll] requests=1 sent=2")
+			s.wantUser(subject("polls"), "[poll] requests=2 sent=2")
 			s.wantUser(subject("waits"), "[long_poll] requests=1 sent=1")
 			s.wantUser(subject("socket"), "[websocket] connections=1 requests=3 published=1 sent=4")
 			s.wantUser(subject("stream"), "[sse] connections=1 requests=1 sent=2")
@@ -142,10 +143,14 @@ func TestAPusherConnectionMovesToTheUserWhoSignsIn(t *testing.T) {
 	event := `{"name":"e","channel":"private-a","data":"1"}`
 	s.do(http.MethodPost, signedTarget("events", event), event).want(200)
 	c.expect(`"e"`)
-	s.wantUser(protocol.UserID{Addr: "127.0.0.1"}, "[websocket http] requests=4 published=1")
-	s.wantUser(subject("ann"), "[websocket] connections=1 sent=1")
+	withheld := `{"name":"own","channel":"private-a","data":"1","socket_id":"` + c.socketID + `"}`
+	s.do(http.MethodPost, signedTarget("events", withheld), withheld).want(200)
+	s.do(http.MethodPost, signedTarget("events", event), event).want(200)
+	c.expect(`"e"`)
+	s.wantUser(protocol.UserID{Addr: "127.0.0.1"}, "[websocket http] requests=6 published=3")
+	s.wantUser(subject("ann"), "[websocket] connections=1 sent=2")
 	s.do(http.MethodPost, signedTarget("users/ann/terminate_connections", "{}"), "{}").want(200)
-	s.wantUser(subject("ann"), "[websocket] sent=1 closed=websocket:disconnected")
+	s.wantUser(subject("ann"), "[websocket] sent=2 closed=websocket:disconnected")
 }
 
 func TestTheLastCloseHasItsReason(t *testing.T) {
@@ -285,7 +290,12 @@ func TestARejectionNamesTheUserOfEveryValidSignature(t *testing.T) {
 			t.Errorf("got %+v, want the sub %q", got, want)
 		}
 	}
-	for want, text := range map[string]string{"expired": token(t, claims("expired", -3600)), "revoked": revoked, "early": token(t, notYet), "": s.forged} {
+	malformed := token(t, jwt.MapClaims{"sub": "malformed", "exp": in(3600), "cap": 5})
+	s.get("/v1/events?topic=a", bearer(malformed[:strings.LastIndexByte(malformed, '.')+1]+strings.Repeat("A", 43))...).want(401)
+	wantSub("")
+	for want, text := range map[string]string{
+		"expired": token(t, claims("expired", -3600)), "revoked": revoked, "early": token(t, notYet), "malformed": malformed, "": s.forged,
+	} {
 		s.get("/v1/events?topic=a", bearer(text)...).want(401)
 		wantSub(want)
 		s.do(http.MethodPost, "/v1/topics/a/events", "x", bearer(text)...).want(401)
@@ -296,4 +306,15 @@ func TestARejectionNamesTheUserOfEveryValidSignature(t *testing.T) {
 	s.wantUser(subject("expired"), "[websocket poll http] requests=3")
 	s.get("/v1/events?topic=b&ticket=" + ticket.Ticket).want(401)
 	wantSub("revoked")
+}
+
+func TestAnIssuersMistakeDisplacesNoOtherRejection(t *testing.T) {
+	s := newRejecting(t)
+	s.get("/v1/events?topic=x", bearer(s.user)...).want(403)
+	for i := range 300 {
+		s.get("/v1/events?topic=a", bearer(token(t, jwt.MapClaims{"sub": fmt.Sprint("u", i)}))...).wantProblem(protocol.BadToken)
+	}
+	if list := s.list().Rejections; list[len(list)-1].Sub != "ann" || list[0].Sub != "u299" {
+		t.Errorf("got rejections from %+v to %+v, want the newest and ann's", list[0], list[len(list)-1])
+	}
 }

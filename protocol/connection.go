@@ -17,16 +17,16 @@ const (
 // Connection is one client connection of a [ConnectionList]. A reader over
 // HTTP/2 is listed by its stream, as if it had a connection of its own.
 type Connection struct {
-	ID           string    `json:"id"`            // for DELETE /v1/connections/{id}, at any node
-	Node         string    `json:"node"`          // name
-	Addr         string    `json:"addr"`          // host:port of the client, as far as PROXY headers tell it, else of the socket's other end; "" by a Unix socket
-	Transport    Transport `json:"transport"`     // websocket, sse, long_poll or http
-	Sub          string    `json:"sub"`           // the token's sub, or member= where authentication is off; "" if there is none
-	Topics       []string  `json:"topics"`        // topics and patterns that it reads, at most 20 of them
-	TopicCount   int       `json:"topic_count"`   // of all topics and patterns that it reads
-	Filters      []string  `json:"filters"`       // of its filtered subscriptions, at most 20, each as TOPIC,TOPIC?type=…&header.NAME=…
-	PendingBytes int       `json:"pending_bytes"` // waiting for a client that reads too slowly
-	Since        time.Time `json:"since"`         // when it, or its stream or WebSocket, began, in whole seconds
+	ID           string    `json:"id"`               // for DELETE /v1/connections/{id}, at any node
+	Node         string    `json:"node"`             // name
+	Addr         string    `json:"addr"`             // host:port of the client, as far as PROXY headers tell it, else of the socket's other end; "" by a Unix socket
+	Transport    Transport `json:"transport"`        // websocket, sse, long_poll or http
+	Sub          string    `json:"sub"`              // the token's sub, or member= where authentication is off; "" if there is none
+	Topics       []string  `json:"topics"`           // topics and patterns that it reads, at most 20 of them
+	TopicCount   int       `json:"topic_count"`      // of all topics and patterns that it reads
+	Filters      []string  `json:"filters,omitzero"` // of its filtered subscriptions, at most 20, each as TOPIC,TOPIC?type=…&header.NAME=…; nil: its node is too old to say
+	PendingBytes int       `json:"pending_bytes"`    // waiting for a client that reads too slowly
+	Since        time.Time `json:"since"`            // when it, or its stream or WebSocket, began, in whole seconds
 }
 
 // ConnectionList is GET /v1/connections?node=&topic=&sub=&limit=&after=: the

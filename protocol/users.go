@@ -97,7 +97,7 @@ type UserQuery struct {
 // UserList is GET /v1/users?sub=&node=&sort=&limit=: the users of all nodes, merged.
 type UserList struct {
 	Users []User `json:"users"`
-	// CompleteSince is the latest time at which a responding node started or forgot a user. Earlier activity may be missing.
+	// CompleteSince is the latest time at which a node started, stopped or forgot a user. Earlier activity may be missing.
 	CompleteSince time.Time `json:"complete_since,omitzero"`
-	Missing       []string  `json:"missing,omitempty"` // names of living nodes that did not respond, or run a release without this list
+	Missing       []string  `json:"missing,omitempty"` // names of nodes that are down, did not respond, or run a release without this list
 }

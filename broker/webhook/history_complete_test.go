@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -133,6 +134,33 @@ func TestACrashIsDatedByTheClustersTime(t *testing.T) {
 				t.Errorf("clock wrong by %v: got complete since %v, want %v", wrong, page.CompleteSince, restarted)
 			}
 			c.wantSearch(c.create(protocol.WebhookSpec{}).ID, protocol.WebhookAttemptQuery{}, 0, false)
+		})
+	}
+}
+
+func TestTheRemovalOfAStorageNodeIsALoss(t *testing.T) {
+	for role, isLoss := range map[string]bool{"": true, "edge": false} {
+		withHistory(t, func(t *testing.T, c *cluster, o Options) {
+			change := func(command catalog.Command) {
+				err := c.nodes[0].Change(t.Context(), command)
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(3 * time.Second)
+			}
+			w := c.create(protocol.WebhookSpec{Topics: []string{"a"}})
+			change(catalog.PutNode{ID: "other", Name: "other", Role: role})
+			c.publishSlowly("a", 1)
+			c.wantSearch(w.ID, protocol.WebhookAttemptQuery{}, 1, false)
+			change(catalog.RemoveNode{ID: "other"})
+			before := c.wantSearch(w.ID, protocol.WebhookAttemptQuery{}, 1, isLoss)
+			c.wantSearch(c.create(protocol.WebhookSpec{}).ID, protocol.WebhookAttemptQuery{}, 0, false)
+			c.stopNode()
+			c.start(o)
+			time.Sleep(3 * time.Second)
+			if after := c.wantSearch(w.ID, protocol.WebhookAttemptQuery{}, 1, isLoss); !after.CompleteSince.Equal(before.CompleteSince) {
+				t.Errorf("got complete since %v after a restart, want %v", after.CompleteSince, before.CompleteSince)
+			}
 		})
 	}
 }

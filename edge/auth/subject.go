@@ -3,6 +3,8 @@ package auth
 import (
 	"encoding/json"
 	"errors"
+
+	"github.com/golang-jwt/jwt/v5"
 )
 
 // subjectError is the refusal of a token whose signature is valid.
@@ -27,6 +29,21 @@ func SubjectOf(err error) string {
 		return e.subject
 	}
 	return ""
+}
+
+// signedSubject returns the subject of a token whose other claims are malformed, "" unless its signature is valid.
+func (a *Auth) signedSubject(token string) string {
+	claims := jwt.MapClaims{}
+	t, _, err := a.parser.ParseUnverified(token, claims)
+	if err != nil {
+		return ""
+	}
+	_, err = a.keyOf(t)
+	if err != nil {
+		return ""
+	}
+	subject, _ := claims["sub"].(string)
+	return subject
 }
 
 // Subject returns that of the token for which the ticket was issued, "" if there is none.

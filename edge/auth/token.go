@@ -45,7 +45,7 @@ func (a *Auth) verify(token string) (*Principal, error) {
 	c := claims{names: a.policy.names}
 	t, _, err := a.parser.ParseUnverified(token, &c)
 	if err != nil {
-		return nil, a.tokenError(err)
+		return nil, WithSubject(a.tokenError(err), a.signedSubject(token))
 	}
 	if !slices.ContainsFunc(tokenAlgorithms, func(g *jwtAlgorithm) bool { return g.method == t.Method }) {
 		return nil, a.tokenError(jwt.ErrTokenUnverifiable)

@@ -24,7 +24,7 @@ export function show(main, { query, signal }) {
 export function connectionTable(connections, load, empty) {
   return table("Connections", ["Address", "User", "Transport", "Topics", "Filters", "Node", "Since", "Buffered", ""], connections.map((c) => [
     c.addr || "local", c.sub, TRANSPORTS[c.transport] ?? c.transport, c.topics.join(", ") + (c.topic_count > c.topics.length ? ` and ${c.topic_count - c.topics.length} more` : ""),
-    c.filters?.length ? h("span.name", {}, c.filters.join(", ")) : "",
+    c.filters?.length ? h("span.name", {}, c.filters.join(", ")) : c.filters ? "" : "unknown",
     c.node, when(c.since), c.pending_bytes ? bytes(c.pending_bytes) : "", button("Disconnect…", () => disconnect(c, load), { "aria-label": `Disconnect ${c.sub || c.addr}…` }),
   ]), empty);
 }

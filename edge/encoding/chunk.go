@@ -12,6 +12,7 @@ type Chunk struct {
 	Before    string // cursor before the items
 	Bytes     int    // of all payloads
 	HasGap    bool
+	Excludes  bool // in an encoding so far, an item excludes a recipient; see [Excluder]
 	encodings []Encoded
 }
 
@@ -66,6 +67,7 @@ func (k *Chunk) Encode(v Options) *Encoded {
 	}
 	e.Bytes, e.Ends = AppendItems(e.Bytes, e.Ends, v, k.Items)
 	e.excluded = excludedBy(v.Encoder, k.Items)
+	k.Excludes = k.Excludes || e.Excludes()
 	if full {
 		return &e
 	}

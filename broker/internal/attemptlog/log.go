@@ -160,6 +160,19 @@ func (l *Log) DateLoss(opened time.Time) {
 	}
 }
 
+// NoteLoss records that attempts before a time may be lost elsewhere, with a node that can no longer say so. It reports
+// whether it could: the log's own loss must be known and dated first.
+func (l *Log) NoteLoss(at time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.loss() == Undated {
+		return false
+	}
+	l.lost, l.lostSaved = max(l.lost, at.UnixNano()), false
+	l.wakeWriter()
+	return true
+}
+
 // Keys lists the webhooks that have attempts or totals.
 func (l *Log) Keys() []Key {
 	l.mu.Lock()

@@ -73,7 +73,7 @@ func (d *Dispatcher) recall(q *question, r *reply) {
 }
 
 // historyKeeper does the work on the attempt log that needs the cluster: it erases deleted webhooks by a confirmed catalog,
-// and dates a loss once the cluster's time is known.
+// dates a loss once the cluster's time is known, and takes the removal of a storage node for a loss.
 type historyKeeper struct {
 	d      *Dispatcher
 	opened time.Time
@@ -82,6 +82,7 @@ type historyKeeper struct {
 	catalog  *catalog.Catalog // with which the log was last found in order,
 	arrivals uint64           // and the log's status then
 	nextAt   time.Time        // of the next check, at the earliest
+	members  *catalog.Catalog // the last one in which removals were looked for; nil before the first
 }
 
 // startIfDue starts a check if the catalog or the log's webhooks have changed.
@@ -101,7 +102,8 @@ func (k *historyKeeper) startIfDue() {
 		defer k.busy.Store(false)
 		dated := !undated || k.dateLoss()
 		erased := k.eraseDeleted(current)
-		if dated && erased {
+		noted := k.noteRemovals()
+		if dated && erased && noted {
 			k.catalog, k.arrivals = current, arrivals
 		}
 		k.nextAt = time.Now().Add(historyPeriod)
@@ -116,6 +118,38 @@ func (k *historyKeeper) dateLoss() bool {
 	}
 	k.d.history.DateLoss(now.Add(-time.Since(k.opened)))
 	return true
+}
+
+// noteRemovals records a loss if a storage node has been removed, since it takes its attempts with it. It reports whether
+// it has finished. It begins with a confirmed catalog, because a starting node replays earlier removals.
+func (k *historyKeeper) noteRemovals() bool {
+	d := k.d
+	if len(d.node.Catalog().Webhooks) == 0 {
+		k.members = nil
+		return true
+	}
+	if k.members == nil && d.confirmer.confirm(d.running, time.Now()) != nil {
+		return false
+	}
+	current := d.node.Catalog()
+	if k.members != nil && lacksStorageNode(current, k.members) {
+		now, err := d.options.KnownTime()
+		if err != nil || !d.history.NoteLoss(now) {
+			return false
+		}
+	}
+	k.members = current
+	return true
+}
+
+// lacksStorageNode reports whether a storage node of an earlier catalog is gone. Edge nodes lead no partition.
+func lacksStorageNode(current, earlier *catalog.Catalog) bool {
+	for id, node := range earlier.Nodes {
+		if _, stays := current.Nodes[id]; !stays && node.Role != "edge" {
+			return true
+		}
+	}
+	return false
 }
 
 // eraseDeleted reports whether it has finished. A webhook that was in the log before a confirmation, and is not in the

@@ -46,7 +46,7 @@ func listConnections(c *cli.Context, cl *client.Client, p *printer) error {
 		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: %d connections in total; continue with --after %s\n", page.Total, shellWord(page.Next))
 	}
 	head := []string{"ID", "ADDRESS", "SUB", "TRANSPORT", "SINCE", "BUFFERED", "TOPICS"}
-	if slices.ContainsFunc(page.Connections, func(v protocol.Connection) bool { return len(v.Filters) > 0 }) {
+	if slices.ContainsFunc(page.Connections, func(v protocol.Connection) bool { return len(v.Filters) > 0 || v.Filters == nil }) {
 		head = append(head, "FILTERS")
 	}
 	return list(p, page, page.Connections, head, func(v protocol.Connection) []string {
@@ -55,6 +55,9 @@ func listConnections(c *cli.Context, cl *client.Client, p *printer) error {
 			topics += fmt.Sprintf(" and %d more", more)
 		}
 		filters := orDash(strings.Join(v.Filters, " "))
+		if v.Filters == nil {
+			filters = "unknown"
+		}
 		return []string{v.ID, orDash(v.Addr), orDash(v.Sub), string(v.Transport), formatTime(v.Since), fmt.Sprint(v.PendingBytes), orDash(topics), filters}[:len(head)]
 	})
 }

@@ -32,7 +32,9 @@ func listUsers(c *cli.Context, cl *client.Client, p *printer) error {
 	if err != nil {
 		return err
 	}
-	warnOfMissing(c, all.Missing)
+	if len(all.Missing) > 0 {
+		warnf(c, "the list excludes %s: down, not responding, or too old", strings.Join(all.Missing, ", "))
+	}
 	if p.format != "json" && !all.CompleteSince.IsZero() {
 		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: activity before %s may be missing\n", formatTime(all.CompleteSince))
 	}

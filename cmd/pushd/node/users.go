@@ -46,18 +46,27 @@ func (n *Node) users(ctx context.Context, q protocol.UserQuery) (protocol.UserLi
 		}
 		list = mergeUsers(onlyUsers(parts, list.Users), q)
 	}
-	slices.Sort(missing)
-	list.Missing = missing
+	list.Missing = union(missing, nil)
 	return list, nil
 }
 
-// askForUsers returns the lists of some nodes by their names, and the living ones that have not responded.
+// askForUsers returns the lists of some nodes by their names, and those that have not responded. A dead node
+// counts among them, since its users are just those whom an operator may look for. One that has stopped has forgotten its users.
 func (n *Node) askForUsers(ctx context.Context, of []cluster.Node, q userQuestion) (parts map[string]protocol.UserList, missing []string, err error) {
 	parts = map[string]protocol.UserList{}
 	if slices.ContainsFunc(of, n.isSelf) {
 		parts[n.cfg.NodeName] = n.edge.Users(n.cfg.NodeName, q.UserQuery, q.Names)
 	}
-	missing, err = askEach(ctx, n, of, methodUsers, q, parts)
+	_, err = askEach(ctx, n, slices.Clone(of), methodUsers, q, parts)
+	for _, peer := range of {
+		switch _, responded := parts[peer.Name]; {
+		case responded:
+		case peer.State == cluster.StateLeft:
+			parts[peer.Name] = protocol.UserList{CompleteSince: peer.Gone.UTC()}
+		default:
+			missing = append(missing, peer.Name)
+		}
+	}
 	return parts, missing, err
 }
 
@@ -96,7 +105,8 @@ func onlyUsers(parts map[string]protocol.UserList, users []protocol.User) map[st
 // mergeUsers returns the first users of a query among the lists of several nodes.
 func mergeUsers(parts map[string]protocol.UserList, q protocol.UserQuery) protocol.UserList {
 	list, byID := protocol.UserList{Users: []protocol.User{}}, map[protocol.UserID]protocol.User{}
-	for _, part := range parts {
+	for _, node := range slices.Sorted(maps.Keys(parts)) { // the same of two closes within a second always wins
+		part := parts[node]
 		list.CompleteSince = later(list.CompleteSince, part.CompleteSince)
 		for _, u := range part.Users {
 			byID[u.UserID] = addUser(byID[u.UserID], u)

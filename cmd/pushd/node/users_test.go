@@ -60,11 +60,23 @@ func TestUsersAreMergedWholeOverAllNodes(t *testing.T) {
 		}
 
 		s.Crash(0)
-		time.Sleep(time.Second)
+		time.Sleep(time.Minute)
+		list, err := api.Admin().Users(t.Context(), protocol.UserQuery{})
+		if err != nil || fmt.Sprint(list.Missing) != "["+s.name(0)+"]" {
+			t.Errorf("got %+v and %v, want the dead node as missing", list, err)
+		}
 		s.Start(0)
 		s.within(time.Minute, "a list that is complete since the restart", func() bool {
 			list, err := s.node(1).users(t.Context(), protocol.UserQuery{Sub: busy, Limit: 1})
 			return err == nil && list.CompleteSince.After(first.CompleteSince) && list.Users[0].Published == 1
 		})
+
+		stopped := time.Now()
+		s.Stop(1)
+		time.Sleep(time.Second)
+		list, err = api.Admin().Users(t.Context(), protocol.UserQuery{Sub: rival})
+		if err != nil || len(list.Users) > 0 || list.CompleteSince.Before(stopped) {
+			t.Errorf("got %+v and %v, want no user, and a list that is complete only since %v", list, err, stopped)
+		}
 	})
 }

@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/pushd/pushd/broker"
@@ -16,19 +17,28 @@ type tally struct {
 	total *atomic.Uint64
 }
 
-// delivered counts items that were written to a connection, in an encoding.
-func (f *Fanout) delivered(c *loop.Conn, name string, items []broker.Item) {
-	f.tally(name, len(items))
-	f.CountSent(c, items)
-}
-
-// deliveredChunk is delivered for a whole chunk. It looks at the items only if there is a gap among them.
-func (f *Fanout) deliveredChunk(c *loop.Conn, name string, k *encoding.Chunk) {
-	if k.HasGap {
-		f.delivered(c, name, k.Items)
+// delivered counts items that were written to a stream. Its user did not get those that exclude the connection.
+func (f *Fanout) delivered(c *loop.Conn, e encoding.Encoder, items []broker.Item) {
+	f.tally(e.Name(), len(items))
+	x, excludes := e.(encoding.Excluder)
+	if !excludes {
+		f.CountSent(c, items)
 		return
 	}
-	f.tally(name, len(k.Items))
+	for i := range items {
+		if !slices.Contains(identitiesOf(c), x.Excluded(&items[i])) {
+			f.CountSent(c, items[i:i+1])
+		}
+	}
+}
+
+// deliveredChunk is delivered for a whole chunk. It looks at the items only if some are special.
+func (f *Fanout) deliveredChunk(c *loop.Conn, e encoding.Encoder, k *encoding.Chunk) {
+	if k.HasGap || k.Excludes {
+		f.delivered(c, e, k.Items)
+		return
+	}
+	f.tally(e.Name(), len(k.Items))
 	c.CountEvents(users.Counts{Sent: uint32(len(k.Items))})
 }
 

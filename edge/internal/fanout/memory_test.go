@@ -60,7 +60,7 @@ func TestASmallPageOvertakesLargeOnes(t *testing.T) {
 	h := newRig(t)
 	var polls []*subscriber
 	for i, size := range append(slices.Repeat([]int{pageBytesPerTurn}, 5), 1) {
-		s := &subscriber{rig: h, Client: h.Dial()}
+		s := &subscriber{rig: h}
 		r, _ := h.fanout.source.Open(Read{Selectors: edgetest.Topics(fmt.Sprint(i))}, Start{}, false)
 		h.Publish(fmt.Sprint(i), strings.Repeat("x", size))
 		h.fanout.ReadPage(r, loop.ID{}, s)
@@ -80,7 +80,7 @@ func TestDiskReadsWaitForTheLoopToTakeTheirResults(t *testing.T) {
 		h.OnDisk = true
 		for range 50 {
 			r, _ := h.fanout.source.Open(Read{Selectors: edgetest.Topics("a")}, Start{}, false)
-			h.fanout.ReadPage(r, loop.ID{}, &subscriber{rig: h, Client: h.Dial()})
+			h.fanout.ReadPage(r, loop.ID{}, &subscriber{rig: h})
 		}
 		synctest.Wait()
 		early := h.Pulls

@@ -202,7 +202,7 @@ func (o *ownReader) write() bool {
 			taken--
 		}
 	}
-	f.delivered(c, v.Encoder.Name(), g.items[:taken])
+	f.delivered(c, v.Encoder, g.items[:taken])
 	o.sub.toldCursor = f.hash(g.written(taken))
 	c.Queue(bytes.Clone(b[n:end]))
 	if c.Backlog() == 0 {

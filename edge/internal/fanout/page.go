@@ -11,7 +11,6 @@ import (
 // Pager is a subscriber that takes one page of events instead of a stream.
 type Pager interface {
 	loop.Owner
-	Conn() *loop.Conn
 	// Name returns its label in metrics.
 	Name() string
 	// Limit returns the maximum number of events in the page.
@@ -25,7 +24,7 @@ func (f *Fanout) Deliver(p Pager, b broker.Batch, err error) {
 	if err == nil {
 		b, err = Fit(f.memory(), b)
 	}
-	f.delivered(p.Conn(), p.Name(), b.Items)
+	f.tally(p.Name(), len(b.Items))
 	p.Page(b, err)
 }
 

@@ -33,7 +33,7 @@ func (r *sharedReader) visit(s *Subscription, c *loop.Conn) {
 		c.Queue(r.stall(s, v, n))
 	default:
 		for _, k := range r.chunksFrom(s.seq) {
-			f.deliveredChunk(c, v.Encoder.Name(), k)
+			f.deliveredChunk(c, v.Encoder, k)
 		}
 		s.seq, s.toldCursor = r.nextSeq(), r.cursorHash
 	}
@@ -50,7 +50,7 @@ func (r *sharedReader) stall(s *Subscription, v encoding.Options, n int) (rest [
 	e := encodeFor(c, k, v) // call it once, because not every encoding is kept
 	for n >= len(e.Bytes) {
 		n -= len(e.Bytes)
-		f.deliveredChunk(c, v.Encoder.Name(), k)
+		f.deliveredChunk(c, v.Encoder, k)
 		at++
 		k = r.chunks[at]
 		e = encodeFor(c, k, v)
@@ -68,6 +68,6 @@ func (r *sharedReader) stall(s *Subscription, v encoding.Options, n int) (rest [
 			items++
 		}
 	}
-	f.delivered(c, v.Encoder.Name(), k.Items[:items])
+	f.delivered(c, v.Encoder, k.Items[:items])
 	return e.Bytes[n:end]
 }

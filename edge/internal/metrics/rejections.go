@@ -27,6 +27,8 @@ type Attempt struct {
 	Source    string     // of an inbound webhook; may be unknown
 	Sub       string     // from a verified credential; "": none
 	Addr      netip.Addr // tells clients without a Sub apart; it is not listed
+
+	RefusedToken bool // Sub is that of a token that was refused
 }
 
 // Culprit returns the topic that an error names, or else the first one.
@@ -75,7 +77,7 @@ func (l *Rejections) Add(a Attempt, e *protocol.Error) {
 	}
 	from := client{sub: key.Sub, code: e.Code}
 	switch {
-	case e.Code == protocol.TokenExpired: // a client that polls gets one whenever its token expires
+	case a.RefusedToken, e.Code == protocol.TokenExpired: // every user meets an expiry or an issuer's mistake
 		from.sub = ""
 	case from.sub == "":
 		from.addr = a.Addr

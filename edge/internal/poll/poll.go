@@ -92,7 +92,6 @@ func Serve(h *session.Hub, z *compress.Compressor, r *httpconn.Request, q *query
 
 func (p *poll) Session() *session.Session { return &p.session }
 func (p *poll) Active() bool              { return p.session.Active() }
-func (p *poll) Conn() *loop.Conn          { return p.conn.Raw() }
 func (p *poll) Limit() int                { return p.limit }
 func (*poll) Name() string                { return encoding.Poll.Name() }
 func (*poll) Kind() protocol.Transport    { return protocol.TransportLongPoll }
@@ -148,6 +147,9 @@ func (p *poll) Page(b broker.Batch, err error) {
 	if err != nil {
 		p.fail(err)
 		return
+	}
+	if !p.noBody {
+		p.session.Hub().Fanout.CountSent(p.conn.Raw(), b.Items)
 	}
 	if p.ignoresEnd(&b) {
 		p.respondLate(p.appendAnswer(nil, &b))

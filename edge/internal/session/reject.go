@@ -18,7 +18,7 @@ func (s *Session) Reject(op protocol.Operation, topic string, err error) {
 	}
 	a := metrics.Attempt{Operation: op, Transport: s.Kind(), Topic: topic, Addr: limits.AddrOf(s.conn.Addr())}
 	if s.principal != nil { // without authentication, clients name themselves
-		a.Sub = cmp.Or(s.ClientName(), auth.SubjectOf(err))
+		a.Sub, a.RefusedToken = cmp.Or(s.ClientName(), auth.SubjectOf(err)), auth.SubjectOf(err) != ""
 	}
 	s.hub.Metrics.Rejections.Add(a, api.ErrorOf(err))
 }
