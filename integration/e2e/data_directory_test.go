@@ -73,6 +73,30 @@ func TestOnlyTheNodeThatLostItsEventsStops(t *testing.T) {
 	wantCleanStop(t, linked)
 }
 
+func TestTheDataOfANodeThatHasLeftMayBeMovedDuringItsDrain(t *testing.T) {
+	t.Parallel()
+	first := harness.StartNode(t, "n1")
+	leaving := harness.StartNode(t, "n2", "--join", first.Gossip)
+	// A load balancer's checks make the node give notice, so that the drain outlasts a look at the directory.
+	for range 3 {
+		time.Sleep(1100 * time.Millisecond)
+		leaving.WaitReady()
+	}
+	harness.MustRun(t, "cluster", "rm", "n2", "--server", first.URL(""))
+	leaving.WaitSaid("move that directory away")
+	if err := os.Rename(leaving.Dir, filepath.Join(t.TempDir(), "aside")); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-leaving.Exited:
+	case <-time.After(harness.ReadyWithin):
+		t.Fatal("the node still runs")
+	}
+	if code := leaving.Cmd.ProcessState.ExitCode(); code != 0 {
+		t.Errorf("got exit code %d, want 0", code)
+	}
+}
+
 func TestANodeWhoseDataWasDeletedIsRefilledAfterARestart(t *testing.T) {
 	t.Parallel()
 	nodes := harness.StartCluster(t, 3)

@@ -38,6 +38,8 @@ func Run(ctx context.Context, cfg Config, ready func(*Node)) error {
 		}
 	}
 	if errors.Is(err, control.ErrRemoved) {
+		stopWatching() // the data may be moved away now
+		intact = context.Background()
 		if err = nil; n.started.Load() {
 			n.log.Info("this node has left its cluster permanently; to rejoin, move that directory away", "data", n.cfg.DataDir)
 		} else { // it was removed, or came back with an empty disk, while this data was away
