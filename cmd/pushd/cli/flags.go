@@ -170,20 +170,24 @@ func hoist(app *cli.App, args []string) []string {
 	if len(out) == 1 && len(words) > 0 && (words[0] == args[1] || takesValue(scope, args[1])) {
 		flags = nil // report the unknown command, not its flags
 	}
-	if len(out) > 1 && asksForHelp(scope, flags) {
+	if len(out) > 1 && asksForHelp(scope, flags, words) {
 		flags, words = []string{"--help"}, nil
 	}
 	return slices.Concat(out, flags, words, last)
 }
 
 // asksForHelp reports whether the help flag is among a command's flags, other than as the value of one.
-func asksForHelp(scope []*cli.Command, flags []string) bool {
+// Beside a word that the command has no use for, -h may be meant for a host, and a check must not pass on it.
+func asksForHelp(scope []*cli.Command, flags, words []string) bool {
+	takesArguments := scope[0].ArgsUsage != "" || scope[0].UsageText != ""
 	for i := 0; i < len(flags); i++ {
-		name := strings.TrimSuffix(strings.TrimLeft(flags[i], "-"), "=true")
+		flag := strings.TrimSuffix(flags[i], "=true")
 		switch {
 		case takesValue(scope, flags[i]):
 			i++
-		case strings.HasPrefix(flags[i], "-") && slices.Contains(cli.HelpFlag.Names(), name):
+		case flag == "--help" || flag == "-help":
+			return true
+		case flag == "-h" && (len(words) == 0 || takesArguments):
 			return true
 		}
 	}

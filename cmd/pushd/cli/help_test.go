@@ -14,7 +14,7 @@ func TestEveryCommandPrintsItsHelpWhereverTheFlagStands(t *testing.T) {
 		asked := slices.Concat([]string{"pushd"}, words, []string{"--help"})
 		for _, args := range [][]string{
 			slices.Concat(words, []string{"orders", "--help"}),
-			slices.Concat(words, []string{"-h", "orders"}),
+			slices.Concat(words, []string{"-h"}),
 			slices.Concat(words, []string{"orders", "-help", "--", "data"}),
 			slices.Concat(words, []string{"--unknown", "orders", "--help=true"}),
 			slices.Concat([]string{"--help"}, words, []string{"orders"}),
@@ -42,11 +42,22 @@ func TestTheHelpFlagIsDataAsAValueAndAfterTwoDashes(t *testing.T) {
 		"publish a help":                 "publish a help",
 		"cluster --server --help status": "cluster status --server --help",
 		"publish a --type -- --help":     "publish --help",
+		"publish -h a":                   "publish --help",
+		"publish a ---h":                 "publish ---h a",
 		"publsh a --help":                "publsh a",
 	} {
 		got := strings.Join(hoist(app, append([]string{"pushd"}, strings.Fields(in)...)), " ")
 		if got != "pushd "+want {
 			t.Errorf("hoist(%s): got %q, want %q", in, got, "pushd "+want)
+		}
+	}
+}
+
+func TestACheckDoesNotPassWhenTheHelpFlagIsMeantForAHost(t *testing.T) {
+	for _, command := range []string{"check node", "cluster wait"} {
+		code, _, talk := pushd("", append(strings.Fields(command), "-h", "127.0.0.1")...)
+		if code != exitUsage {
+			t.Errorf("%s -h 127.0.0.1: got exit code %d and %q, want a usage error", command, code, talk)
 		}
 	}
 }
