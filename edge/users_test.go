@@ -27,16 +27,16 @@ func tokenFor(t *testing.T, sub string) string {
 
 // summaryOf returns the fields of a user that are not zero, without times.
 func summaryOf(u protocol.User) string {
-	text := fmt.Sprint(u.Transports)
+	fields := []string{fmt.Sprint(u.Transports)}
 	for i, n := range []uint64{uint64(u.Connections), u.Requests, u.Published, u.Sent, u.Gaps} {
 		if n > 0 {
-			text += fmt.Sprintf(" %s=%d", []string{"connections", "requests", "published", "sent", "gaps"}[i], n)
+			fields = append(fields, fmt.Sprintf("%s=%d", []string{"connections", "requests", "published", "sent", "gaps"}[i], n))
 		}
 	}
 	if c := u.LastClose; c != nil {
-		text += fmt.Sprintf(" closed=%s:%s", c.Transport, c.Reason)
+		fields = append(fields, fmt.Sprintf("closed=%s:%s", c.Transport, c.Reason))
 	}
-	return text
+	return strings.Join(fields, " ")
 }
 
 // wantUser waits for the summary of a user, since the node sees a close after its client.
