@@ -187,6 +187,8 @@ export class Client {
     this.getToken = getToken;
     const WebSocket = options && "WebSocket" in options ? undefined : globalThis.WebSocket; // an explicit undefined turns WebSockets off
     this.options = { timeoutMs: 5000, pingMs: 25000, climbMs: 30000, WebSocket, ...settings };
+    // These refer back to the client, and Alpine follows the enumerable properties of its initial data without end.
+    for (const part of ["tokens", "publisher", "tab"]) Object.defineProperty(this, part, { enumerable: false });
   }
 
   /** The token in use. @type {string} */

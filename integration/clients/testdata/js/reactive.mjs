@@ -15,6 +15,24 @@ function reactiveClient(t, options) {
   return client;
 }
 
+/** Visits what Alpine visits in a component's initial data: enumerable properties, but not arrays. */
+function walk(object, path, above = []) {
+  assert.ok(!above.includes(object), `${path} is a cycle`);
+  for (const [key, value] of Object.entries(object)) {
+    if (value && typeof value === "object" && !Array.isArray(value)) walk(value, `${path}.${key}`, [...above, object]);
+  }
+}
+
+for (const [name, socket] of [["with", WebSocket], ["without", undefined]]) {
+  test(`${name} WebSockets, a client and what it has just made can be Alpine's initial data`, (t) => {
+    const client = new Client({ url, WebSocket: socket });
+    t.after(() => client.close());
+    const live = new LiveState(client, "initial", { load: () => 0, reduce: (state) => state });
+    t.after(() => live.close());
+    walk({ client, live, subscription: client.subscribe("initial"), members: new Members() }, "data");
+  });
+}
+
 for (const via of ["ws", "sse", "longpoll", "poll"]) {
   test(`${via}: subscriptions receive after another one joins, a new token and a new sign-in`, async (t) => {
     const client = reactiveClient(t), banner = computed(() => client.connectionState);
