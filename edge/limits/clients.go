@@ -199,6 +199,9 @@ func (g *Conns) Sender(peer netip.Addr, h http.Header) netip.Addr {
 
 // parseForwarded parses an address, with or without a port.
 func parseForwarded(text string) (netip.Addr, error) {
+	if addr, err := netip.ParseAddr(text); err == nil { // the usual form comes first, since an error is costly
+		return addr, nil
+	}
 	if at, err := netip.ParseAddrPort(text); err == nil {
 		return at.Addr(), nil
 	}
