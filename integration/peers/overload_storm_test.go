@@ -76,7 +76,7 @@ func runStorm(t *trial, c certificate, http2 bool) {
 	each := float64(last.node-first.node) / float64(max(1, progress.Back))
 	t.report("clients back", "%s", strings.Join(append(back, progress.backAfter(last.at.Sub(first.at))), "; "))
 	t.report("failed attempts", "%s", thousands(progress.Failed))
-	t.report("CPU per client that is back", "%s× a calm connection's %s ms", figure(each/float64(calm)), figure(calm.Seconds()*1e3))
+	t.report("CPU per client that is back", "%s ms, against %s ms without the storm", figure(each/1e6), figure(calm.Seconds()*1e3))
 	t.Logf("%s: %s", stormCores, last.coresSince(first))
 }
 
