@@ -355,7 +355,7 @@ func (p *guidePage) start(where, text, until string) *harness.Transcript {
 		}
 	})
 	waiter := &harness.Process{T: p.t, Name: where, Stderr: &out.Errors, Exited: ended}
-	waiter.Wait("the command to be ready", func() error {
+	waiter.WaitUpTo(harness.SlowWithin, "the command to be ready", func() error { // go run compiles first
 		if until != "" {
 			return p.command(until, &harness.Transcript{Said: p.said}).Run()
 		}
