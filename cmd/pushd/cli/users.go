@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -53,7 +52,7 @@ func listUsers(c *cli.Context, cl *client.Client, p *printer) error {
 		// Clients can name themselves, so a name is escaped in pipes too.
 		return withRank(fmt.Sprint(q.Sort.Rank(u.Recent, u.LastSeen)), input.EscapeLine(u.Name()), kindOfUser(u.UserID),
 			fmt.Sprint(u.Connections), fmt.Sprint(u.Requests), fmt.Sprint(u.Published), fmt.Sprint(u.Sent), fmt.Sprint(u.Gaps),
-			strings.Join(transports, ","), strings.Join(u.Nodes, ","), timeOrDash(u.LastSeen), timeOrDash(u.LastSent), closeText(u.LastClose),
+			strings.Join(transports, ","), strings.Join(u.Nodes, ","), orNone(u.LastSeen), orNone(u.LastSent), closeText(u.LastClose),
 		)
 	})
 }
@@ -66,13 +65,6 @@ func kindOfUser(id protocol.UserID) string {
 		return "key"
 	}
 	return "addr"
-}
-
-func timeOrDash(t time.Time) string {
-	if t.IsZero() {
-		return "-"
-	}
-	return formatTime(t)
 }
 
 func closeText(c *protocol.UserClose) string {
