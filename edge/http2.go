@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/pushd/pushd/edge/http2"
 	"github.com/pushd/pushd/edge/internal/loop"
@@ -36,7 +37,7 @@ func (s *Server) readEvents(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) withClient(ctx context.Context, c net.Conn) context.Context {
 	from, _ := s.http2Clients.Load(c)
 	client, _ := from.(*limits.Client)
-	return limits.WithClient(ctx, client)
+	return limits.WithClient(context.WithValue(ctx, unsentGetsKey{}, new(atomic.Int32)), client)
 }
 
 // ServeHTTP2 implements [httpconn.Router].

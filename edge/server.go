@@ -203,7 +203,7 @@ func newHTTPServer(s *Server) *http.Server {
 	protocols.SetUnencryptedHTTP2(true)
 	o := &s.options
 	return &http.Server{
-		Handler: metered(s, &s.loops.Memory), Protocols: protocols, ReadHeaderTimeout: o.Limits.HandshakeTimeout, IdleTimeout: o.Limits.IdleTimeout, MaxHeaderBytes: http1.MaxHeaderBytes,
+		Handler: http.HandlerFunc(s.serveMetered), Protocols: protocols, ReadHeaderTimeout: o.Limits.HandshakeTimeout, IdleTimeout: o.Limits.IdleTimeout, MaxHeaderBytes: http1.MaxHeaderBytes,
 		HTTP2:     &http.HTTP2Config{MaxReadFrameSize: http2FrameBytes},
 		ErrorLog:  slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
 		ConnState: s.httpState, ConnContext: s.withClient, BaseContext: func(net.Listener) context.Context { return s.running },
