@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // Network is hosts that reach each other, unless cut. Use [New].
@@ -20,6 +21,7 @@ type Network struct {
 	noPackets  map[string]bool    // addresses
 	paused     map[string]bool    // hosts
 	poor       map[string]quality // hosts whose network is bad
+	latency    time.Duration      // of new connections, in each direction
 	chance     *rand.Rand
 	late       []latePacket       // in order
 	moved      chan struct{}      // closed and renewed when something may come through again
@@ -121,7 +123,7 @@ func (n *Network) connect(ctx context.Context, from, to addr, conns chan<- net.C
 }
 
 func (n *Network) pair(from, to addr) (here, there *conn) {
-	a, b := net.Pipe()
+	a, b := n.pipe()
 	here, there = &conn{Conn: a, network: n, local: from, remote: to, in: newArrivals()}, &conn{Conn: b, network: n, local: to, remote: from, in: newArrivals()}
 	here.other, there.other = there, here
 	n.mu.Lock()
