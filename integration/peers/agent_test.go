@@ -24,6 +24,7 @@ type agentOptions struct {
 	wrapper []string  // a command that execs the node, whose command line follows it
 	join    string    // a gossip address; "" bootstraps a cluster
 	secure  *security // nil: no TLS and no authentication
+	zones   zones
 }
 
 // agent is a pushd node on loopback.
@@ -40,16 +41,21 @@ func startAgent(b *testing.B, binary string, o agentOptions) *agent {
 		o.dataDir = b.TempDir()
 	}
 	a := &agent{agentOptions: o, addr: ports.TempAddr(b), gossip: ports.TempAddr(b), health: ports.TempAddr(b)}
+	peer := ports.TempAddr(b)
 	args := append(append([]string{}, o.wrapper...), binary, "agent")
 	if o.join != "" {
 		args = append(args, "join", o.join)
 	}
 	args = append(args, "--node-name", o.name, "--data-dir", o.dataDir,
-		"--client-addr", a.addr, "--peer-addr", ports.TempAddr(b), "--gossip-addr", a.gossip, "--health-addr", a.health)
+		"--client-addr", a.addr, "--peer-addr", peer, "--gossip-addr", a.gossip, "--health-addr", a.health)
 	if s := o.secure; s != nil {
 		args = append(args, "--tls-cert-file", s.cert, "--tls-key-file", s.key, "--auth-hs256-key-file", s.secretFile)
 	}
-	a.process = startProcess(b, o.env, args[0], append(args[1:], o.flags...)...)
+	if o.zones != loopback {
+		o.zones.forward(b, peer)
+		args = append(args, "--advertise-addr", o.zones.forwardGossip(b, a.gossip))
+	}
+	a.process = o.zones.startProcess(b, o.env, args[0], append(args[1:], o.flags...)...)
 	wait(b, "a pushd node", func() error { return getJSON("http://"+a.health+"/readyz", nil) })
 	return a
 }

@@ -14,6 +14,8 @@ import (
 // awakeVariable names the CPU that a process of this binary is to keep awake.
 const awakeVariable = "PUSHD_PEERS_AWAKE"
 
+var spinners []*process
+
 // keepAwake keeps every CPU from halting until stop is called, as the kernel's idle=poll does. A busy hypervisor takes
 // milliseconds to resume a halted CPU, and a benchmark would count that as the latency of whichever server woke it.
 func keepAwake() (stop func(), err error) {
@@ -21,7 +23,6 @@ func keepAwake() (stop func(), err error) {
 	if err := unix.SchedGetaffinity(0, &allowed); err != nil {
 		return nil, err
 	}
-	var spinners []*process
 	stop = func() {
 		for _, p := range spinners {
 			p.end()
@@ -33,6 +34,7 @@ func keepAwake() (stop func(), err error) {
 		}
 		p := &process{cmd: exec.Command(os.Args[0])}
 		p.cmd.Env, p.cmd.Stderr = append(os.Environ(), fmt.Sprint(awakeVariable, "=", cpu)), os.Stderr
+		p.cmd.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL} // a stopped process would not notice the end of its input
 		if p.stdin, err = p.cmd.StdinPipe(); err == nil {
 			err = p.cmd.Start()
 		}
@@ -43,6 +45,17 @@ func keepAwake() (stop func(), err error) {
 		spinners = append(spinners, p)
 	}
 	return stop, nil
+}
+
+// letHalt suspends keepAwake until resume is called.
+func letHalt() (resume func()) {
+	send := func(signal os.Signal) {
+		for _, p := range spinners {
+			_ = p.cmd.Process.Signal(signal) // it runs until TestMain returns
+		}
+	}
+	send(unix.SIGSTOP)
+	return func() { send(unix.SIGCONT) }
 }
 
 // spin takes the time that nothing else wants on one CPU, until its standard input ends.

@@ -21,7 +21,7 @@ type child func() (childAddrs, error)
 // childAddrs is what a child prints first.
 type childAddrs struct{ Clients, Publish string }
 
-var children = map[string]child{"centrifuge": serveCentrifuge, "nats": serveNATS, "endpoints": serveEndpoints}
+var children = map[string]child{"centrifuge": serveCentrifuge, "nats": serveNATS, "endpoints": serveEndpoints, "bare": serveBare}
 
 // serveChild runs until its standard input ends, which it does with the process
 // that started it.
@@ -59,6 +59,11 @@ func readLines(r io.Reader, take func(topic, event string)) {
 
 // serveLines takes publishers' connections.
 func serveLines(take func(topic, event string)) (addr string, err error) {
+	return listenFor(func(conn net.Conn) { readLines(conn, take) })
+}
+
+// listenFor serves each connection to a new port on a goroutine of its own.
+func listenFor(serve func(net.Conn)) (addr string, err error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
@@ -69,7 +74,7 @@ func serveLines(take func(topic, event string)) (addr string, err error) {
 			if err != nil {
 				return
 			}
-			go readLines(conn, take)
+			go serve(conn)
 		}
 	}()
 	return l.Addr().String(), nil

@@ -96,8 +96,11 @@ func BenchmarkConsumersLatency(b *testing.B) {
 	latency := newTable("consumers-latency", "ms until a waiting worker has the event")
 	latency.against = []string{polled, jetStreamAlways, jetStreamDefault}
 	measure := func(q *workQueue, name string, topic int, workers []puller) {
-		fromStart, fromAck := q.deliver(b, topic, workers)
-		latency.addLatencies(b, "from the publish", name, fromStart)
+		var fromAck latencies
+		latency.measureLatencies(b, "from the publish", name, q.processes, func() (fromStart latencies) {
+			fromStart, fromAck = q.deliver(b, topic, workers)
+			return fromStart
+		})
 		latency.add("from its acknowledgement, p99", name, max(0.01, fromAck.percentile(99))) // the event can come first
 	}
 	for round := range rounds(b) {
@@ -133,8 +136,9 @@ func (q *workQueue) longPolls(topic int) (polls []puller) {
 // deliver publishes one event at a time. Every pair of a publisher's node and a worker's node has its turn.
 func (q *workQueue) deliver(b *testing.B, topic int, workers []puller) (fromStart, fromAck latencies) {
 	b.Helper()
-	const warmUp, events, settleIn = 9, 297, 3 * time.Millisecond
-	for i := range warmUp + events {
+	const warmUp, settleIn = 9, 3 * time.Millisecond
+	pairs := len(workers) * len(workers)
+	for i, end := 0, time.Now().Add(tailSpan); i%pairs != 0 || time.Now().Before(end); i++ {
 		var began, acked time.Time
 		published := make(chan error)
 		time.AfterFunc(settleIn, func() { // by then, the worker waits

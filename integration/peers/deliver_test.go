@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -19,20 +18,15 @@ var loads = []load{
 	{name: "one topic, 1,000 WebSockets, 64 events in flight", kind: webSocket, readers: 1000, burst: 32, window: 64},
 	{name: "3,500 topics with a WebSocket each", kind: webSocket, readers: manyTopics, own: true, burst: 100, window: 1000},
 	{name: "the same with ephemeral events", kind: webSocket, readers: manyTopics, own: true, unkept: true, burst: 100, window: 1000},
-	steadyLoad,
 }
-
-// pacedRow follows the row of steadyLoad.
-const pacedRow = "the same with a 4 ms commit interval"
 
 // BenchmarkDeliver measures what it costs a server to bring an event to a reader.
 func BenchmarkDeliver(b *testing.B) {
 	servers := startPeers(b)
-	paced := perBuild(func(v build) *server { return v.node("--commit-interval", "4ms").start(b) })
 	cpu, latency := newTable("deliver", "µs of CPU per delivery"), newTable("deliver-latency", "ms from publish to delivery")
 	for round := range rounds(b) {
 		for _, l := range loads {
-			if l.own && l.rate == 0 {
+			if l.own {
 				l.measureInTurns(b, inTurn(round, servers), cpu)
 				continue
 			}
@@ -40,20 +34,16 @@ func BenchmarkDeliver(b *testing.B) {
 				if !s.serves(l.kind) {
 					continue
 				}
-				each, took := l.measure(b, s)
-				cpu.add(l.name, s.name, each)
+				measure := func() latencies {
+					each, took := l.measure(b, s)
+					cpu.add(l.name, s.name, each)
+					return took
+				}
 				if l.timed {
-					latency.addLatencies(b, l.name, s.name, took)
+					latency.measureLatencies(b, l.name, s.name, []*process{s.process}, measure)
+				} else {
+					measure()
 				}
-				if l != steadyLoad {
-					continue
-				}
-				// The other servers have no such setting, and keep their figures.
-				if i := slices.IndexFunc(paced, func(p *server) bool { return p.name == s.name }); i >= 0 {
-					each, took = l.measure(b, paced[i])
-				}
-				cpu.add(pacedRow, s.name, each)
-				latency.addLatencies(b, pacedRow, s.name, took)
 			}
 		}
 	}
@@ -81,11 +71,12 @@ func (l load) measure(b *testing.B, s *server) (float64, latencies) {
 	syscall.Sync() // writeback of the build or of an earlier load would stall this load's syncs
 	c := l.prepare(b, s)
 	defer c.leave()
+	lasts := span
 	if l.timed {
-		c.sent = map[record]time.Time{}
+		c.sent, lasts = map[record]time.Time{}, tailSpan
 	}
 	cpu, before := s.clock(b), c.got
-	l.run(c, span)
+	l.run(c, lasts)
 	return microseconds(s.clock(b)-cpu, c.got-before), c.took
 }
 

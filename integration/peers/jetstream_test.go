@@ -26,6 +26,7 @@ type jetStreamNode struct {
 	Name, Dir       string
 	Client, Cluster string // addresses
 	Routes          []string
+	Advertise       string // where the others reach Cluster; "" means directly
 	SyncAlways      bool
 	WebSockets      string // address of a server that stores nothing; "" means one that stores
 }
@@ -45,7 +46,7 @@ func serveJetStream(config string) int {
 		o.JetStream, o.PingInterval, o.Websocket.NoTLS = false, time.Hour, true
 		o.Websocket.Host, o.Websocket.Port = hostPort(c.WebSockets)
 	}
-	o.Cluster.Name = "peers"
+	o.Cluster.Name, o.Cluster.Advertise = "peers", c.Advertise
 	o.Cluster.Host, o.Cluster.Port = hostPort(c.Cluster)
 	for _, r := range c.Routes {
 		o.Routes = append(o.Routes, &url.URL{Scheme: "nats-route", Host: r})
@@ -72,27 +73,28 @@ func hostPort(addr string) (string, int) {
 	return host, n
 }
 
-func (n jetStreamNode) start(b *testing.B) *process {
+func (n jetStreamNode) start(b *testing.B, z zones) *process {
 	b.Helper()
 	config, err := json.Marshal(n)
 	must(b, err)
-	return startProcess(b, []string{jetStreamVariable + "=" + string(config)}, os.Args[0])
+	return z.startProcess(b, []string{jetStreamVariable + "=" + string(config)}, os.Args[0])
 }
 
 // startJetStream runs three servers with streams of three replicas on files,
 // each with its part of the topics.
-func startJetStream(b *testing.B, name string, always bool) *system {
+func startJetStream(b *testing.B, name string, always bool, z zones) *system {
 	b.Helper()
 	nodes := make([]jetStreamNode, 3)
 	var routes []string
 	for i := range nodes {
 		nodes[i] = jetStreamNode{Name: fmt.Sprint("n", i+1), Dir: b.TempDir(), Client: ports.TempAddr(b), Cluster: ports.TempAddr(b), SyncAlways: always}
-		routes = append(routes, nodes[i].Cluster)
+		nodes[i].Advertise = z.forward(b, nodes[i].Cluster)
+		routes = append(routes, nodes[i].Advertise)
 	}
 	s := &system{name: name, routes: routes}
 	for i := range nodes {
 		nodes[i].Routes = routes
-		s.processes = append(s.processes, nodes[i].start(b))
+		s.processes = append(s.processes, nodes[i].start(b, z))
 	}
 	var clients []jetstream.JetStream
 	for _, n := range nodes {
@@ -105,7 +107,13 @@ func startJetStream(b *testing.B, name string, always bool) *system {
 			return err
 		})
 	}
-	s.publish = func(turn, topic int) error {
+	s.publish = publishToJetStream(clients...)
+	return s
+}
+
+// publishToJetStream returns a [system.publish].
+func publishToJetStream(clients ...jetstream.JetStream) func(turn, topic int) error {
+	return func(turn, topic int) error {
 		m := &nats.Msg{Subject: fmt.Sprintf("bench.%d.%d", topic%partitions, topic), Data: payload}
 		f, err := clients[turn%len(clients)].PublishMsgAsync(m)
 		if err != nil {
@@ -118,7 +126,6 @@ func startJetStream(b *testing.B, name string, always bool) *system {
 			return err
 		}
 	}
-	return s
 }
 
 func connectJetStream(b *testing.B, addr string, more ...nats.Option) jetstream.JetStream {

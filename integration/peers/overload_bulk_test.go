@@ -1,17 +1,11 @@
 package peers
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
@@ -24,7 +18,6 @@ const (
 	snapshotBatch      = 100
 	snapshotPublishers = 32
 	snapshotFor        = 25 * time.Second
-	bareSyncRate       = 50 // per second
 	bulkLimit          = 5 * time.Minute
 )
 
@@ -87,53 +80,15 @@ func runReplace(t *trial) {
 		return err
 	})
 	waitLong(t, "leaders", func() error { return votingOn(t, admin, survivors...) })
-	var syncs latencies
 	var spare *agent
 	t.measure(survivors, func() {
-		syncs = bareSyncs(t, t.TempDir(), func() {
-			began := time.Now()
-			spare = t.start(agentOptions{})
-			waitLong(t, "the new node's replicas", func() error { return votingOn(t, admin, spare) })
-			t.report("duration", "%.0f s", time.Since(began).Seconds())
-			waitLong(t, "evenly spread leaders", func() error { return evenlyLed(t, admin) })
-		})
+		began := time.Now()
+		spare = t.start(agentOptions{})
+		waitLong(t, "the new node's replicas", func() error { return votingOn(t, admin, spare) })
+		t.report("duration", "%.0f s", time.Since(began).Seconds())
+		waitLong(t, "evenly spread leaders", func() error { return evenlyLed(t, admin) })
 	})
 	t.report("of those, handovers to the new node", "%d", t.elections()[spare])
-	t.Logf("p99 of a bare sync on the same disk: %s ms", figure(syncs.percentile(99)))
-}
-
-// bareSyncs runs a workload, and meanwhile overwrites and syncs a file in a directory. It returns the latencies from
-// when each sync was due. No publish can be faster, so they show how much of a delay is the disk's.
-func bareSyncs(t *trial, dir string, workload func()) (took latencies) {
-	t.Helper()
-	file, err := os.Create(filepath.Join(dir, "bare-syncs"))
-	must(t.B, err)
-	defer file.Close()
-	write := func() error {
-		_, err := file.WriteAt(make([]byte, 4096), 0)
-		return errors.Join(err, unix.Fdatasync(int(file.Fd())))
-	}
-	must(t.B, write())
-	ctx, stop := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer stop()
-	wg.Go(func() {
-		for due := time.Now(); ctx.Err() == nil; time.Sleep(time.Until(due)) {
-			began := time.Now()
-			if err := write(); err != nil {
-				t.Error(err)
-				return
-			}
-			for ; !due.After(began); due = due.Add(time.Second / bareSyncRate) { // one sync serves all that were due, as in the log
-				took = append(took, time.Since(due))
-			}
-		}
-	})
-	workload()
-	stop()
-	wg.Wait()
-	return took
 }
 
 // votingOn returns nil if each partition has a running leader, and a current voter on each of some nodes.

@@ -30,15 +30,15 @@ func runCold(t *trial) {
 	node := t.start(agentOptions{name: datasetNode, dataDir: disk.dir + "/data"})
 	at, r := []*agent{node}, &coldReader{trial: t, client: node.client(t.B)}
 	time.Sleep(2 * time.Second) // for the snapshots that follow a replay
-	idle := t.beside(at, func() { time.Sleep(coldFor / 2) })
-	t.report("other users' p99 without reads", "%s ms", figure(idle.percentile(99)))
+	idle := t.beside(at, func() { time.Sleep(tailSpan) })
+	t.report("other users' p99 without reads", "%s", idle)
 
 	evictEvents(t, node)
 	before, _ := disk.reads(t.B)
 	steady := t.beside(at, r.readSteadily)
 	after, _ := disk.reads(t.B)
 	reads := float64(r.reads.Load())
-	t.report("the same at 5 reads/s", "%s ms", figure(steady.percentile(99)))
+	t.report("the same at 5 reads/s", "%s", steady)
 	t.report("time and bytes per read", "%s ms, %s MB", figure(float64(r.took.Load())/1e6/reads), figure(float64(after-before)/1e6/reads))
 
 	evictEvents(t, node)
@@ -50,7 +50,7 @@ func runCold(t *trial) {
 		_, after := disk.reads(t.B)
 		inFlight, rate = float64(after-before)/float64(time.Since(began)), float64(r.reads.Load()-done)/time.Since(began).Seconds()
 	})
-	t.report("other users' p99 beside 32 readers", "%s ms", figure(crowded.percentile(99)))
+	t.report("other users' p99 beside 32 readers", "%s", crowded)
 	t.report("their reads per second", "%s", figure(rate))
 	t.Logf("disk reads in flight: %s", figure(inFlight))
 }

@@ -2,6 +2,9 @@ package peers
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -23,26 +26,34 @@ func addOverload(o overload) bool {
 	return true
 }
 
-// BenchmarkOverload runs each workload once per build, as Overload/WORKLOAD/current and Overload/WORKLOAD/baseline.
-// The page keeps the results that a run does not measure. PUSHD_PERCENT shrinks the workloads, and then the page is not written.
+// BenchmarkOverload runs each workload once per build and round, as Overload/WORKLOAD/current and Overload/WORKLOAD/baseline.
+// The page keeps the results that a run does not measure. It is not written with PUSHD_PERCENT, or with fewer than 3 rounds.
 func BenchmarkOverload(b *testing.B) { runOverloads(b, overloadSection, overloads) }
 
 // runOverloads measures the workloads of one table. The baseline's results are only printed.
 func runOverloads(b *testing.B, section string, workloads []overload) {
-	fullSize := sizePercent(b) == 100
+	stored := sizePercent(b) == 100 && rounds(b) >= leastRounds
 	current, baseline := overloadResults{}, overloadResults{}
-	if fullSize {
+	if stored {
 		current = readOverloads(readFile(b, page), section)
 	}
 	for _, o := range workloads {
 		b.Run(o.name, func(b *testing.B) {
-			b.Run("current", func(b *testing.B) {
-				current[o.title] = o.measure(b, pushdBinary)
-				if fullSize { // at once, so that a later failure loses nothing
-					storeSection(b, section, current.markdown(workloads))
-				}
-			})
-			b.Run("baseline", func(b *testing.B) { baseline[o.title] = o.measure(b, requireBaseline(b)) })
+			var currentRuns, baselineRuns [][]result
+			for range rounds(b) {
+				b.Run("current", func(b *testing.B) { currentRuns = append(currentRuns, o.measure(b, pushdBinary)) })
+				b.Run("baseline", func(b *testing.B) { baselineRuns = append(baselineRuns, o.measure(b, requireBaseline(b))) })
+			}
+			if baselineRuns != nil {
+				baseline[o.title] = medianResults(baselineRuns)
+			}
+			if len(currentRuns) < rounds(b) {
+				return // a run has failed, or was not selected
+			}
+			current[o.title] = medianResults(currentRuns)
+			if stored { // at once, so that a later failure loses nothing
+				storeSection(b, section, current.markdown(workloads))
+			}
 		})
 	}
 	fmt.Printf("\n%s", current.markdown(workloads))
@@ -59,7 +70,31 @@ func (o overload) measure(b *testing.B, binary string) []result {
 	if b.Failed() {
 		b.FailNow()
 	}
+	b.Log(t.results)
 	return t.results
+}
+
+// medianResults returns each row from the run that has its median.
+func medianResults(runs [][]result) (medians []result) {
+	for row := range runs[0] {
+		var results []result
+		for _, run := range runs {
+			results = append(results, run[row])
+		}
+		slices.SortFunc(results, func(x, y result) int { return slices.Compare(numbersIn(x.value), numbersIn(y.value)) })
+		medians = append(medians, results[len(results)/2])
+	}
+	return medians
+}
+
+var decimal = regexp.MustCompile(`[0-9][0-9,]*(\.[0-9]+)?`)
+
+func numbersIn(text string) (numbers []float64) {
+	for _, digits := range decimal.FindAllString(text, -1) {
+		n, _ := strconv.ParseFloat(strings.ReplaceAll(digits, ",", ""), 64) // the expression matches numbers only
+		numbers = append(numbers, n)
+	}
+	return numbers
 }
 
 const overloadSection = "overload"
@@ -95,5 +130,5 @@ func (r overloadResults) markdown(workloads []overload) string {
 			title = ""
 		}
 	}
-	return b.String() + "\nOne run.\n"
+	return b.String()
 }

@@ -28,7 +28,11 @@ func (t *table) write(b *testing.B) {
 
 // footer says how the figures vary.
 func (t *table) footer() string {
-	return fmt.Sprintf("\nMedian of %d rounds; median deviation %.0f%%.\n", t.count(), t.spread())
+	text := fmt.Sprintf("\nMedian of %d rounds; median deviation %.0f%%.", t.count(), t.spread())
+	if t.noise != (disturbances{}) {
+		text += fmt.Sprintf(" In pushd's rounds: %s.", t.noise)
+	}
+	return text + "\n"
 }
 
 func writeSection(b *testing.B, name, markdown string) {

@@ -13,14 +13,15 @@ import (
 
 const (
 	pathReaders = 1000
-	pathSpan    = 3 * time.Second // long enough for a p99 at the steady rate
+	pathSpan    = 3 * time.Second // of a rate
 )
 
 // clusterRate is the steady rate of a cluster, in events per second. At a rate that fills the machine, batches grow until
 // the work fits, and the CPU per event measures only the number of cores.
 const clusterRate = 200
 
-// edgePath is three nodes that store events, one that takes publishes, and one that has the subscribers.
+// edgePath is three nodes that store events, one that takes publishes, and one that has the subscribers. Its
+// [system.publish] uses the node that takes publishes.
 type edgePath struct {
 	*system
 	server *server
@@ -28,8 +29,8 @@ type edgePath struct {
 
 // BenchmarkPath measures the way of an event from a publisher on one edge node to a subscriber on another.
 func BenchmarkPath(b *testing.B) {
-	paths := perBuild(func(v build) edgePath { return startPushdPath(b, v) })
-	paths = append(paths, startJetStreamPath(b, jetStreamAlways, true), startJetStreamPath(b, jetStreamDefault, false))
+	paths := perBuild(func(v build) edgePath { return startPushdPath(b, v, loopback) })
+	paths = append(paths, startJetStreamPath(b, jetStreamAlways, true, loopback), startJetStreamPath(b, jetStreamDefault, false, loopback))
 	peak := load{name: "through edge nodes, 512 in flight", readers: pathReaders, own: true, burst: 16, window: 512}
 	steady := load{name: "through edge nodes, a steady 200 events/s", readers: pathReaders, own: true, rate: clusterRate}
 	rate, cpu := newTable("path-rate", "Events delivered per second"), newTable("path-cpu", "µs of CPU per event, on five nodes")
@@ -37,12 +38,14 @@ func BenchmarkPath(b *testing.B) {
 	rate.more = true
 	for round := range rounds(b) {
 		for _, p := range inTurn(round, paths) {
-			perSecond, each, _ := p.measure(b, peak)
+			perSecond, each, _ := p.deliver(b, peak, pathSpan)
 			rate.add(peak.name, p.name, perSecond)
 			cpu.add(peak.name, p.name, each)
-			_, each, took := p.measure(b, steady)
-			cpu.add(steady.name, p.name, each)
-			latency.addLatencies(b, steady.name, p.name, took)
+			latency.measureLatencies(b, steady.name, p.name, p.processes, func() latencies {
+				_, each, took := p.deliver(b, steady, tailSpan)
+				cpu.add(steady.name, p.name, each)
+				return took
+			})
 		}
 	}
 	for _, t := range []*table{rate, cpu, latency} {
@@ -51,8 +54,8 @@ func BenchmarkPath(b *testing.B) {
 	}
 }
 
-// measure returns the deliveries per second, the µs of all nodes' CPU for each, and their latencies.
-func (p edgePath) measure(b *testing.B, l load) (rate, cpu float64, took latencies) {
+// deliver returns the deliveries per second, the µs of all nodes' CPU for each, and their latencies.
+func (p edgePath) deliver(b *testing.B, l load, span time.Duration) (rate, cpu float64, took latencies) {
 	b.Helper()
 	syscall.Sync()
 	c := newCrowd(b, p.server, p.server.publish, webSocket)
@@ -62,18 +65,21 @@ func (p edgePath) measure(b *testing.B, l load) (rate, cpu float64, took latenci
 	l.run(c, warm)
 	c.sent = map[record]time.Time{}
 	before, began := p.clock(b), time.Now()
-	l.run(c, pathSpan)
+	l.run(c, span)
 	return float64(len(c.took)) / time.Since(began).Seconds(), microseconds(p.clock(b)-before, len(c.took)), c.took
 }
 
-func startPushdPath(b *testing.B, v build) edgePath {
+func startPushdPath(b *testing.B, v build, z zones) edgePath {
 	b.Helper()
-	t, s := &trial{B: b, binary: v.binary}, &system{name: v.name()}
+	t, s := &trial{B: b, binary: v.binary, zones: z}, &system{name: v.name()}
 	t.startThree(agentOptions{})
 	in, out := t.startEdge(), t.startEdge()
 	for _, a := range t.nodes {
 		s.processes = append(s.processes, a.process)
 	}
+	publisher := in.client(b).Publisher()
+	b.Cleanup(publisher.Close)
+	s.publish = publishToPushd(publisher)
 	return edgePath{s, edgeServer(in, out)}
 }
 
@@ -92,13 +98,14 @@ func edgeServer(in, out *agent) *server {
 
 // startJetStreamPath has the streams republish what they have stored. That is JetStream's cheapest way to subscribers,
 // because it needs no consumer for each.
-func startJetStreamPath(b *testing.B, name string, always bool) edgePath {
+func startJetStreamPath(b *testing.B, name string, always bool, z zones) edgePath {
 	b.Helper()
-	s := startJetStream(b, name, always)
+	s := startJetStream(b, name, always, z)
 	var edges [2]jetStreamNode
 	for i := range edges {
 		edges[i] = jetStreamNode{Name: fmt.Sprint("e", i+1), Client: ports.TempAddr(b), Cluster: ports.TempAddr(b), WebSockets: ports.TempAddr(b), Routes: s.routes}
-		s.processes = append(s.processes, edges[i].start(b))
+		edges[i].Advertise = z.forward(b, edges[i].Cluster)
+		s.processes = append(s.processes, edges[i].start(b, z))
 		js := connectJetStream(b, edges[i].Client)
 		for p := range partitions {
 			wait(b, "a stream that republishes", func() error {
@@ -113,6 +120,7 @@ func startJetStreamPath(b *testing.B, name string, always bool) edgePath {
 			})
 		}
 	}
+	s.publish = publishToJetStream(connectJetStream(b, edges[0].Client))
 	target := func(topic int) string { return fmt.Sprintf("bench.%d.%d acks", topic%partitions, topic) }
 	return edgePath{s, natsServer(s.processes[len(s.processes)-1], name, childAddrs{Clients: edges[1].WebSockets, Publish: edges[0].Client}, target)}
 }

@@ -21,9 +21,7 @@ type process struct {
 // process dies: a pushd by the signal, a JetStream by its standard input.
 func startProcess(b *testing.B, env []string, name string, args ...string) *process {
 	b.Helper()
-	cmd := exec.Command(name, args...)
-	cmd.Env = append(append(os.Environ(), "PUSHD_FOUND_AFTER=0s"), env...)
-	return run(b, cmd, cmd.Start)
+	return loopback.startProcess(b, env, name, args...)
 }
 
 // startPinned is startProcess on the servers' CPU.

@@ -31,7 +31,7 @@ type system struct {
 // answer.
 func BenchmarkPublish(b *testing.B) {
 	systems := perBuild(func(v build) *system { return &startPushd(b, v, nil).system })
-	systems = append(systems, startJetStream(b, jetStreamAlways, true), startJetStream(b, jetStreamDefault, false))
+	systems = append(systems, startJetStream(b, jetStreamAlways, true, loopback), startJetStream(b, jetStreamDefault, false, loopback))
 	rate, cpu := newTable("publish-rate", "Events stored per second"), newTable("publish-cpu", "µs of CPU per event")
 	rate.more = true
 	rate.against, cpu.against = []string{jetStreamAlways, jetStreamDefault}, []string{jetStreamAlways, jetStreamDefault}
@@ -42,12 +42,18 @@ func BenchmarkPublish(b *testing.B) {
 			for _, inFlight := range []int{1, 64, 512} {
 				load := fmt.Sprintf("%s, %d in flight", map[int]string{1: "one topic", 1000: "1,000 topics"}[topics], inFlight)
 				for _, s := range inTurn(round, systems) {
-					perSecond, each, took := s.measure(b, func(span time.Duration) latencies { return s.load(b, topics, inFlight, span) })
+					publish := func(span time.Duration) latencies { return s.load(b, topics, inFlight, span) }
+					var perSecond, each float64
+					if inFlight == 512 {
+						latency.measureLatencies(b, load, s.name, s.processes, func() (took latencies) {
+							perSecond, each, took = s.measure(b, tailSpan, publish)
+							return took
+						})
+					} else {
+						perSecond, each, _ = s.measure(b, span, publish)
+					}
 					rate.add(load, s.name, perSecond)
 					cpu.add(load, s.name, each)
-					if inFlight == 512 {
-						latency.addLatencies(b, load, s.name, took)
-					}
 				}
 			}
 		}
@@ -64,7 +70,7 @@ const (
 
 // measure returns the events that were acknowledged in a second, the µs of the
 // nodes' CPU for each, and their latencies.
-func (s *system) measure(b *testing.B, load func(span time.Duration) latencies) (rate, cpu float64, took latencies) {
+func (s *system) measure(b *testing.B, span time.Duration, load func(span time.Duration) latencies) (rate, cpu float64, took latencies) {
 	b.Helper()
 	syscall.Sync() // what the last one has left to write must not burden this one
 	load(warm)

@@ -37,12 +37,17 @@ func startPushd(b *testing.B, v build, secure *security) *pushdTrio {
 		s.publishers = append(s.publishers, p)
 	}
 	wait(b, "three replicas of each partition", func() error { return replicated(b.Context(), admin) })
-	s.publish = func(turn, topic int) error {
+	s.publish = publishToPushd(s.publishers...)
+	return s
+}
+
+// publishToPushd returns a [system.publish].
+func publishToPushd(publishers ...*client.Publisher) func(turn, topic int) error {
+	return func(turn, topic int) error {
 		m := client.Event{Topic: fmt.Sprintf("bench.%d.%d", topic%partitions, topic), Data: payload, ContentType: "text/plain"}
-		_, err := s.publishers[turn%len(s.publishers)].Publish(context.Background(), m)
+		_, err := publishers[turn%len(publishers)].Publish(context.Background(), m)
 		return err
 	}
-	return s
 }
 
 // replicated returns nil when every partition has three voters and a leader.

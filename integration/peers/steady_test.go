@@ -1,13 +1,41 @@
 package peers
 
 import (
-	"slices"
 	"testing"
 	"time"
 )
 
 // steadyLoad publishes at a fixed rate below every server's capacity, so that little is batched and latency is not queueing time.
 var steadyLoad = load{name: "10,000 topics, a steady 2,000 events/s", kind: webSocket, readers: manyReaders, own: true, rate: 2000, timed: true}
+
+// BenchmarkSteady measures a topic per user at a steady rate. The processors may halt, as in production: while they are
+// kept awake, a virtual machine's CPU quota stalls every server for milliseconds.
+func BenchmarkSteady(b *testing.B) {
+	defer letHalt()()
+	servers := append(startPeers(b), startBareServer(b))
+	paced := perBuild(func(v build) *server { return v.node("--commit-interval", "4ms").start(b) })
+	t := newTable(steadySection, steadyLoad.name)
+	t.against = []string{"centrifuge", bareName}
+	measure := func(row string, s *server) {
+		var cpu float64
+		t.measureLatencies(b, row+"ms until delivery", s.name, []*process{s.process}, func() (took latencies) {
+			cpu, took = steadyLoad.measure(b, s)
+			return took
+		})
+		t.add(row+"µs of CPU per delivery", s.name, cpu)
+	}
+	for round := range rounds(b) {
+		for _, s := range inTurn(round, servers) {
+			measure("", s)
+		}
+		for _, s := range inTurn(round, paced) {
+			measure("with a 4 ms commit interval: ", s)
+		}
+	}
+	t.write(b)
+}
+
+const steadySection = "steady"
 
 // runSteadily publishes the events that are due about every millisecond, whether or not earlier ones have arrived.
 func (l load) runSteadily(c *crowd, span time.Duration) {
@@ -24,23 +52,4 @@ func (l load) runSteadily(c *crowd, span time.Duration) {
 		}
 	}
 	c.until("the last events", func() bool { return c.got-got == c.published-first })
-}
-
-// latencies are the durations of single operations.
-type latencies []time.Duration
-
-// percentile sorts the list and returns milliseconds.
-func (l latencies) percentile(p int) float64 {
-	slices.Sort(l)
-	return l[(len(l)*p+99)/100-1].Seconds() * 1e3
-}
-
-// addLatencies adds a row each for p50 and p99.
-func (t *table) addLatencies(b *testing.B, load, server string, l latencies) {
-	b.Helper()
-	if len(l) == 0 {
-		b.Fatalf("%s, %s: nothing was measured", server, load)
-	}
-	t.add(load+", p50", server, l.percentile(50))
-	t.add(load+", p99", server, l.percentile(99))
 }

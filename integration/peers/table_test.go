@@ -17,6 +17,9 @@ import (
 // How long a load lasts: what comes in the first part does not count.
 const warm, span = 200 * time.Millisecond, 700 * time.Millisecond
 
+// tailSpan is the least time over which a p99 is measured. A shorter one often misses the garbage collector.
+const tailSpan = 5 * time.Second
+
 // rounds is how often each load meets each server: PUSHD_ROUNDS, or 3 times.
 func rounds(b *testing.B) int {
 	b.Helper()
@@ -51,6 +54,7 @@ type table struct {
 
 	rounds   map[cell][]float64
 	baseline map[cell][]float64 // the other build's figures for pushd's cells
+	noise    disturbances       // while pushd's latencies were measured
 }
 
 type cell struct{ load, server string }
@@ -130,6 +134,9 @@ func (t *table) ratios(load string) string {
 	}
 	var list []string
 	for _, other := range against {
+		if t.median(load, other) == 0 {
+			continue
+		}
 		ratio := t.median(load, other) / t.median(load, t.servers[0])
 		if t.more {
 			ratio = 1 / ratio
@@ -142,6 +149,9 @@ func (t *table) ratios(load string) string {
 // best is the best of the others.
 func (t *table) best(load string) string {
 	others := slices.DeleteFunc(slices.Clone(t.servers[1:]), func(s string) bool { return t.median(load, s) == 0 })
+	if len(others) == 0 {
+		return ""
+	}
 	slices.SortFunc(others, func(a, b string) int { return cmp.Compare(t.median(load, a), t.median(load, b)) })
 	if t.more {
 		return others[len(others)-1]

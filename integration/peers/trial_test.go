@@ -14,6 +14,7 @@ type trial struct {
 	*testing.B
 	binary  string
 	secure  *security // if set before the nodes start, they require TLS and tokens
+	zones   zones     // the same for their delays
 	nodes   []*agent  // all that were started, including those that have been killed
 	results []result
 }
@@ -38,7 +39,7 @@ func (t *trial) start(o agentOptions) *agent {
 	if o.name == "" {
 		o.name = fmt.Sprint("n", len(t.nodes)+1)
 	}
-	o.secure = t.secure
+	o.secure, o.zones = t.secure, t.zones
 	a := startAgent(t.B, t.binary, o)
 	t.nodes = append(t.nodes, a)
 	return a
@@ -78,7 +79,7 @@ func (t *trial) measure(at []*agent, workload func()) {
 	for a, n := range t.elections() {
 		elections += n - before[a]
 	}
-	t.report("other users' p99", "%s ms", figure(took.percentile(99)))
+	t.report("other users' p99", "%s", took)
 	t.report("elections", "%s", strconv.Itoa(elections))
 }
 

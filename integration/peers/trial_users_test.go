@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -30,7 +31,7 @@ type otherUsers struct {
 
 // beside runs a workload, and returns the latencies of other users meanwhile. Each runs from when the event was due to
 // when it was received, so a stalled publisher hides nothing. An event that never arrives counts with its final age.
-func (t *trial) beside(at []*agent, workload func()) latencies {
+func (t *trial) beside(at []*agent, workload func()) (others tail) {
 	t.Helper()
 	u := &otherUsers{run: numbered.Add(1), due: map[int]time.Time{}}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -55,13 +56,17 @@ func (t *trial) beside(at []*agent, workload func()) latencies {
 	wg.Go(func() { u.publish(ctx, publishing.Done(), &wg) })
 	time.Sleep(time.Second) // connects the publishers and creates the topics
 	u.measured.Store(true)
-	workload()
+	var nodes []*process
+	for _, a := range at {
+		nodes = append(nodes, a.process)
+	}
+	others.noise.watch(t.B, filepath.Dir(at[0].dataDir), nodes, workload)
 	stop()
-	took := u.finish()
-	if len(took) == 0 {
+	others.took = u.finish()
+	if len(others.took) == 0 {
 		t.Fatal("the workload ended before other users had published")
 	}
-	return took
+	return others
 }
 
 func (u *otherUsers) topic(node, n int) string {

@@ -31,8 +31,11 @@ func runSlowEndpoints(t *trial) {
 	to.register(node, hosts, delay)
 
 	p, began, healthy := newBulkPublisher(t, node, hosts), time.Now(), 0
-	var wg sync.WaitGroup
-	for i := range int(2 * phase / interval) {
+	var (
+		wg    sync.WaitGroup
+		tails [2]tail
+	)
+	publish := func(i int) {
 		due := began.Add(time.Duration(i) * interval)
 		time.Sleep(time.Until(due))
 		if delay(i%hosts) == 0 {
@@ -44,14 +47,21 @@ func runSlowEndpoints(t *trial) {
 			}
 		})
 	}
-	wg.Wait()
-	var took [2]latencies
-	for _, a := range to.await(healthy) {
-		i := a.Due.Sub(began) / phase
-		took[i] = append(took[i], a.At.Sub(a.Due))
+	perPhase := int(phase / interval)
+	for n := range tails {
+		tails[n].noise.watch(t.B, t.TempDir(), []*process{node.process}, func() {
+			for i := range perPhase {
+				publish(n*perPhase + i)
+			}
+		})
 	}
-	t.report("healthy endpoints' p99 in the first 10 s", "%s ms", figure(took[0].percentile(99)))
-	t.report("the same in the next 10 s", "%s ms", figure(took[1].percentile(99)))
+	wg.Wait()
+	for _, a := range to.await(healthy) {
+		in := &tails[a.Due.Sub(began)/phase]
+		in.took = append(in.took, a.At.Sub(a.Due))
+	}
+	t.report("healthy endpoints' p99 in the first 10 s", "%s", tails[0])
+	t.report("the same in the next 10 s", "%s", tails[1])
 }
 
 func runWebhookBurst(t *trial) {
@@ -69,7 +79,7 @@ func runWebhookBurst(t *trial) {
 		publishToHosts(t, hosts, hosts)
 		t.report("a burst of one event each, over new connections", "%s s", figure(to.await(hosts)[hosts-1].At.Sub(began).Seconds()))
 	})
-	t.report("other users' p99 meanwhile", "%s ms", figure(others.percentile(99)))
+	t.report("other users' p99 meanwhile", "%s", others)
 	files, err := node.openFiles()
 	must(t.B, err)
 	t.report("open files and memory afterwards", "%s; %d MiB", thousands(files), node.proportionalBytes(t.B)>>20)

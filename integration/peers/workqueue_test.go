@@ -87,7 +87,7 @@ func pushdQueue(b *testing.B, v build) *workQueue {
 func jetStreamQueue(b *testing.B, name string, always bool) *workQueue {
 	b.Helper()
 	const stream = "S0"
-	q := &workQueue{system: startJetStream(b, name, always)}
+	q := &workQueue{system: startJetStream(b, name, always, loopback)}
 	var clients []jetstream.JetStream
 	for _, addr := range q.addrs {
 		clients = append(clients, connectJetStream(b, addr))

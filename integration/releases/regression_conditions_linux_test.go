@@ -17,6 +17,7 @@ import (
 
 	"github.com/pushd/pushd/integration/internal/disks"
 	"github.com/pushd/pushd/integration/internal/harness"
+	"github.com/pushd/pushd/integration/internal/lag"
 )
 
 const (
@@ -161,7 +162,7 @@ func fillDisks(s *trial) {
 }
 
 // slowDown makes syncs slow for long enough to count as a stall, then one of them much slower, and finally prompt again.
-func slowDown(syncs []*disks.Syncs) {
+func slowDown(syncs []*lag.Syncs) {
 	const ms = time.Millisecond
 	for _, phase := range []struct{ delay, lasts time.Duration }{
 		{100 * ms, 2000 * ms}, {600 * ms, 6000 * ms}, {700 * ms, 5000 * ms}, {3000 * ms, 2000 * ms}, {600 * ms, 7000 * ms}, {0, 5000 * ms},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/pushd/pushd/integration/internal/disks"
 	"github.com/pushd/pushd/integration/internal/harness"
+	"github.com/pushd/pushd/integration/internal/lag"
 	"github.com/pushd/pushd/integration/internal/proxy"
 )
 
@@ -45,7 +46,7 @@ http://%s {
 type trial struct {
 	t        *testing.T
 	nodes    []*harness.Process
-	syncs    []*disks.Syncs // by node
+	syncs    []*lag.Syncs // by node
 	routes   []*route       // the direct one first
 	endpoint *harness.Receiver
 }
@@ -96,7 +97,7 @@ func startTrial(t *testing.T, program string, c condition, size int) *trial {
 	var dirs []string
 	for range size {
 		dirs = append(dirs, disks.Small(t, diskMiB))
-		s.syncs = append(s.syncs, &disks.Syncs{})
+		s.syncs = append(s.syncs, &lag.Syncs{})
 	}
 	s.nodes = harness.NewNodes(t, size, slices.Concat(harness.OpenFlags, c.flags)...)
 	authority := harness.UseTLS(t, s.nodes...)

@@ -1,2 +1,2 @@
-// Package disks gives real nodes small, nearly full and slow disks, on Linux.
+// Package disks gives real nodes small and nearly full disks, on Linux.
 package disks

@@ -1,4 +1,4 @@
-package disks
+package lag
 
 import (
 	"fmt"
@@ -32,9 +32,20 @@ func (s *Syncs) Start(cmd *exec.Cmd) error {
 			return
 		}
 		go s.serve(listener)
-		started <- cmd.Start()
+		err = cmd.Start()
+		started <- err
+		if err == nil {
+			awaitExit(cmd.Process.Pid) // the end of this thread would send the process its Pdeathsig
+		}
 	}()
 	return <-started
+}
+
+// awaitExit returns when a child has ended, and leaves its status to another caller.
+func awaitExit(pid int) {
+	for err := error(unix.EINTR); err == unix.EINTR; {
+		err = unix.Waitid(unix.P_PID, pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil)
+	}
 }
 
 // interceptSyncs makes each sync of this thread and its children wait for a response on the returned descriptor.
@@ -92,7 +103,7 @@ func (s *Syncs) serve(listener uintptr) {
 			continue // a signal, here or in the caller
 		}
 		delayed.Go(func() {
-			time.Sleep(time.Duration(s.delay.Load()))
+			sleep(time.Duration(s.delay.Load()))
 			resume(listener, call)
 		})
 	}

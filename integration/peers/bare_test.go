@@ -1,0 +1,102 @@
+package peers
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/gobwas/ws"
+)
+
+const (
+	bareName        = "bare server"
+	bareLogVariable = "PUSHD_PEERS_LOG"
+	bareLogBytes    = 16 << 20
+)
+
+// startBareServer runs the least that a durable server must do: it reads events, writes and syncs them, and sends them.
+func startBareServer(b *testing.B) *server {
+	b.Helper()
+	p, addrs := startChild(b, "bare", bareLogVariable+"="+filepath.Join(b.TempDir(), "log"))
+	return &server{
+		process: p, name: bareName, addr: addrs.Clients, publish: lines(addrs.Publish),
+		open: func(_ kind, topic int, _ string) []byte { return upgrade("/"+topicName(topic), "") },
+	}
+}
+
+// bareServer has one publisher at a time, and one subscriber per topic.
+type bareServer struct {
+	log *os.File
+
+	mu          sync.Mutex // guards subscribers
+	subscribers map[string]net.Conn
+}
+
+func serveBare() (childAddrs, error) {
+	log, err := os.Create(os.Getenv(bareLogVariable))
+	if err != nil {
+		return childAddrs{}, err
+	}
+	s := &bareServer{log: log, subscribers: map[string]net.Conn{}}
+	unfilled := overwrite(log, make([]byte, bareLogBytes), 0) // so that no sync has to allocate blocks
+	clients, noClients := listenFor(s.subscribe)
+	publish, noPublisher := listenFor(s.publish)
+	return childAddrs{Clients: clients, Publish: publish}, errors.Join(unfilled, noClients, noPublisher)
+}
+
+func (s *bareServer) subscribe(conn net.Conn) {
+	defer conn.Close()
+	r, err := http.ReadRequest(bufio.NewReader(conn))
+	if err != nil {
+		return
+	}
+	s.mu.Lock()
+	s.subscribers[r.URL.Path[1:]] = conn
+	s.mu.Unlock()
+	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols"+headEnd) // after an error, the read fails too
+	_, _ = conn.Read(make([]byte, 1))                                       // until the subscriber leaves
+}
+
+// publish syncs all lines that have arrived at once.
+func (s *bareServer) publish(conn net.Conn) {
+	defer conn.Close()
+	input := bufio.NewScanner(conn)
+	input.Buffer(make([]byte, 1<<20), 0)
+	input.Split(func(data []byte, _ bool) (int, []byte, error) {
+		end := bytes.LastIndexByte(data, '\n') + 1
+		if end == 0 {
+			return 0, nil, nil
+		}
+		return end, data[:end], nil
+	})
+	var frame bytes.Buffer
+	for at := 0; input.Scan(); at = (at + len(input.Bytes())) % bareLogBytes {
+		err := overwrite(s.log, input.Bytes(), int64(at))
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return
+		}
+		for line := range bytes.Lines(input.Bytes()) {
+			topic, event, _ := bytes.Cut(line[:len(line)-1], []byte(" "))
+			frame.Reset()
+			_ = ws.WriteFrame(&frame, ws.NewTextFrame(event)) // a buffer returns no errors
+			s.send(topic, frame.Bytes())
+		}
+	}
+}
+
+func (s *bareServer) send(topic, frame []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if conn := s.subscribers[string(topic)]; conn != nil {
+		_, _ = conn.Write(frame) // the crowd notices a loss
+	}
+}
