@@ -12,7 +12,7 @@ export const waiting = ({ lag }) => (lag.events ? `${count(lag.events, "event")}
 /** The buttons that deliver events again. @param {(action: string, body?: unknown) => Promise<unknown>} post */
 export const repeatButtons = (post) => [
   button("Redeliver…", async () => {
-    const begun = await ask({ title: "Redeliver dead letters?", action: "Redeliver", run: () => post("dead-letters/redeliver"), text: "Each dead letter that has not been delivered since gets a new series of attempts, even if the original event has expired." });
+    const begun = await ask({ title: "Redeliver dead letters?", action: "Redeliver", run: () => post("dead-letters/redeliver"), text: "Each dead letter that has not been redelivered successfully gets a new series of attempts, even if the original event has expired." });
     if (begun) notify("Redelivery started.");
   }),
   button("Replay…", async () => {

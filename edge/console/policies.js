@@ -55,7 +55,7 @@ export async function editPolicy(pattern) {
       { name: "presence", label: "Presence", options: [["", current ? `unchanged (${current.presence || DEFAULTS.presence})` : "unchanged"], "on", "off", "log"] },
       {
         name: "when_full", label: "When full", options: [["", current ? `unchanged (${current.when_full || DEFAULTS.when_full})` : "unchanged"], "drop", "reject"],
-        hint: "At a count or size set here, drop removes events that a webhook or consumer has not finished. Reject keeps them, and refuses publishes for a consumer. Other topics always drop.",
+        hint: "When a topic reaches a count or size limit set here, drop removes events that a webhook or consumer has not finished. Reject keeps them, and a consumer's topic then refuses publishes. Topics without a webhook or consumer always drop their oldest events.",
       },
     ],
     run: (/** @type {Record<string, string>} */ values) => savePolicy(pattern || values.pattern.trim(), values),

@@ -19,7 +19,7 @@ export function show(main, { query, signal }) {
       rejectionTable(matching.slice(0, limit), text ? "No matching rejections." : "No recent rejections."));
   };
   const filter = field({ name: "q", label: "Filter", type: "search", value: query.get("q") ?? "", placeholder: "Topic, user, source or cause", oninput: render });
-  put(main, h("h1", {}, "Rejections"), h("p", {}, "Connects, subscribes, publishes, pulls and inbound webhooks that a node refused in the last hour, newest first. Equal ones share a row."),
+  put(main, h("h1", {}, "Rejections"), h("p", {}, "Connects, subscribes, publishes, pulls and inbound webhooks that a node refused in the last hour, newest first. Identical rejections share a row."),
     h("div.bar", { role: "search" }, filter), list);
   repeat(signal, 1000, list, async () => {
     latest = await api("/v1/rejections", { signal });

@@ -76,7 +76,7 @@ function showWebhook(main, id, query, signal) {
 
 function describe(w) {
   return facts([["State", [state(w), " ", w.state_reason.replace("paused; ", "")]], ["ID", w.id], ["Topics", w.topics.join(", ")], ["Event types", w.types?.join(", ")], ["Description", w.description], ["Owner", w.owner], ["Format", w.format],
-    ["Backlog", waiting(w)], ["Totals", `${number(w.stats.delivered)} delivered, ${count(w.stats.failed, "failed attempt")}, ${number(w.stats.dead)} dead-lettered${w.incomplete ? ", without a node that does not respond" : ""}`], ["Dead letters", topicLink("$webhook.dead." + w.id)], ["Last error", lastError(w)]]);
+    ["Backlog", waiting(w)], ["Totals", `${number(w.stats.delivered)} delivered, ${count(w.stats.failed, "failed attempt")}, ${number(w.stats.dead)} dead-lettered${w.incomplete ? ", not counting a node that did not respond" : ""}`], ["Dead letters", topicLink("$webhook.dead." + w.id)], ["Last error", lastError(w)]]);
 }
 
 /** The action that the state calls for and the test are buttons, and the others a menu. @param {any} w @param {string} path @param {() => Promise<void>} load */

@@ -38,7 +38,7 @@ func consumeCommand() *cli.Command {
 and its dead letter cites the status. Its environment has PUSHD_EVENT_TOPIC, _OFFSET, _EPOCH, _ID, _TIME, _TYPE, _CONTENT_TYPE, _SENDER, _ATTEMPT, _MAX_ATTEMPTS and _HEADERS (JSON).
 To replace the backoff, it writes a duration of at most 12h to file descriptor 3 before it fails: echo 10m >&3; exit 1.
 The lease is extended while it runs. If the lease is lost or --handler-timeout passes, it gets SIGTERM, and SIGKILL 5s later.
-Without a command, each payload is printed, or its envelope with -o json or ndjson, and then acknowledged: what a pipe still holds is lost if its reader fails.
+Without a command, each payload is printed, or its envelope with -o json or ndjson, and then acknowledged. If the program that reads the output fails, the events that are still in the pipe are lost.
 SIGINT, SIGTERM and SIGHUP wait for running commands and exit with 0. A second signal terminates the commands and releases their events.`,
 		Flags: append(clientFlags(),
 			&cli.IntFlag{Name: "concurrency", Value: 1, Usage: "handle at most `N` events at a time"},

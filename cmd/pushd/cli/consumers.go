@@ -30,7 +30,7 @@ func consumersCommand() *cli.Command {
 		Subcommands: append([]*cli.Command{
 			{Name: "ls", Usage: "list consumers", Flags: listConsumerFlags(), Action: withClient(0, listConsumers)},
 			{
-				Name: "add", Usage: "create a consumer, or update its lease and attempts; prints what limits its backlog", ArgsUsage: "NAME TOPIC…",
+				Name: "add", Usage: "create a consumer, or update its lease and attempts; prints the limits on its backlog", ArgsUsage: "NAME TOPIC…",
 				Flags: append(clientFlags(),
 					&cli.StringSliceFlag{Name: "type", Usage: "deliver only events of `TYPE`, or of a pattern such as 'order.*'; repeatable or comma-separated"},
 					&cli.StringFlag{Name: "after", Usage: "start `POSITION` of a new consumer: latest (default), earliest, a cursor, -N, @time or @10m"},
@@ -40,7 +40,7 @@ func consumersCommand() *cli.Command {
 				),
 				Action: withClient(anyNumber, addConsumer),
 			},
-			info, consumers.rm("delete a consumer and its dead letters; its unfinished events are no longer held"),
+			info, consumers.rm("delete a consumer and its dead letters; retention can then remove its unfinished events"),
 			consumers.deadLetters(), consumers.replay(), consumers.redeliver(), consumers.eraseDeadLetters(),
 		}, consumerEventCommands(consumers)...),
 	}

@@ -32,7 +32,7 @@ func consumerEventCommands(consumers recipient[protocol.Consumer]) []*cli.Comman
 			}
 			return printConsumerEvents(p, found)
 		}),
-		consumers.command("retry", "end the backoff or delay of failed events", []cli.Flag{
+		consumers.command("retry", "retry failed events now, without waiting for their backoff or delay", []cli.Flag{
 			&cli.StringFlag{Name: "topic", Usage: "only the events of `TOPIC`"},
 			&cli.Uint64Flag{Name: "offset", Usage: "only the topic's event at `OFFSET`", DefaultText: "all"},
 		}, retryConsumer),

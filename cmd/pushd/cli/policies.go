@@ -19,9 +19,9 @@ func policiesCommand() *cli.Command {
 			{Name: "ls", Usage: "list the policies, the most specific first", Flags: append(clientFlags(), staleFlag()), Action: withClient(0, listPolicies)},
 			{
 				Name: "set", Usage: "create or replace a policy; an omitted limit gets its default, unless the limit in force is higher", ArgsUsage: "PATTERN",
-				Description: `The default count and size spare the unfinished events of consumers and webhooks. Raising
-one of them for their topics sets --when-full reject, so that those events stay.
-The command warns before it removes unfinished events, and asks on a terminal.`,
+				Description: `The default count and size limits do not remove events that a consumer or webhook has not finished.
+Raising one of these limits for such topics sets --when-full reject, so that those events stay.
+The command warns before it removes unfinished events, and asks for confirmation on a terminal.`,
 				Flags: append(clientFlags(),
 					&cli.StringFlag{Name: "max-age", Usage: "retain events for this `TIME`: 72h, 30d, unlimited or default (24h)"},
 					&cli.StringFlag{Name: "max-events", Usage: "retain `N` events per topic: a number, unlimited or default (10000)"},

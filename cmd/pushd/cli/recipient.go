@@ -86,7 +86,7 @@ func (r recipient[T]) replay() *cli.Command {
 
 func (r recipient[T]) redeliver() *cli.Command {
 	return r.command("redeliver", "deliver dead letters again, even if the original events have expired", []cli.Flag{
-		&cli.StringFlag{Name: "after", Usage: "start `POSITION` among the dead letters: earliest, a cursor, -N, @time or @10m (default: all that have not succeeded since)"},
+		&cli.StringFlag{Name: "after", Usage: "start `POSITION` among the dead letters: earliest, a cursor, -N, @time or @10m (default: all that have not been redelivered successfully)"},
 	}, func(c *cli.Context, cl *client.Client, p *printer, id string) error {
 		v, err := r.redeliverAfter(cl.Admin(), c.Context, id, c.String("after"))
 		return r.print(p, v, err)

@@ -13,7 +13,7 @@ import (
 )
 
 func usersCommand() *cli.Command {
-	return listNoun("users", "list what each user, API key or address did and was sent, and why it was last disconnected", userFlags, withClient(0, listUsers))
+	return listNoun("users", "list the activity of each user, API key or address, and why it was last disconnected", userFlags, withClient(0, listUsers))
 }
 
 func userFlags() []cli.Flag {
@@ -32,7 +32,7 @@ func listUsers(c *cli.Context, cl *client.Client, p *printer) error {
 		return err
 	}
 	if len(all.Missing) > 0 {
-		warnf(c, "the list excludes %s: down, not responding, or too old", strings.Join(all.Missing, ", "))
+		warnf(c, "the list excludes %s: down, not responding, or running an older release", strings.Join(all.Missing, ", "))
 	}
 	if p.format != "json" && !all.CompleteSince.IsZero() {
 		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: activity before %s may be missing\n", formatTime(all.CompleteSince))

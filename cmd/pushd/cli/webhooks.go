@@ -204,7 +204,7 @@ func printWebhook(p *printer, w protocol.Webhook, err error) error {
 	}
 	totals := fmt.Sprintf("%d delivered, %s, %d dead-lettered", w.Stats.Delivered, counted(w.Stats.Failed, "failed attempt"), w.Stats.Dead)
 	if w.Incomplete {
-		totals += ", without a node that does not respond"
+		totals += ", not counting a node that did not respond"
 	}
 	rows := [][2]string{
 		{"id", w.ID},

@@ -204,7 +204,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A consumer's backlog is about to expire, or its topic is nearly or completely full"
-          description: "'pushctl consumers' shows which, and why. Fix or add workers. If the disk is short of space, enlarge it; otherwise you can raise the limit with 'pushctl policies set'."
+          description: "'pushctl consumers' shows which, and why. Fix or add workers. If disk space is low, enlarge the disk; otherwise you can raise the limit with 'pushctl policies set'."
       - alert: PushdConsumerStalled
         expr: max by (job, consumer) (pushd_consumer_oldest_age_seconds) > 900
         for: 1m
