@@ -1,7 +1,7 @@
 // Package peers compares pushd with other servers, in one run on one machine, and
-// writes the tables and the picture of the guide's page of benchmarks:
+// writes the results to the guide's page of benchmarks, and the details to README.md:
 //
-//	make compare               all of it, in about twenty minutes
+//	make compare               all of it, in about half an hour
 //	make compare ONLY=Publish  one benchmark
 //
 // With another build of pushd as one more contestant, the run also prints every row's ratio to that build, and
@@ -24,7 +24,7 @@
 //
 // # One server and its clients
 //
-// Deliver, Requests and Connections compare pushd with centrifuge as a library,
+// Deliver, Steady, Requests and Connections compare pushd with centrifuge as a library,
 // nats-server and Nchan (Debian's packages nginx and libnginx-mod-nchan, or
 // PUSHD_PEERS_NGINX and PUSHD_PEERS_NCHAN for the two files). The server has one
 // CPU, with GOMAXPROCS=1, and the clients another. A crowd of raw sockets on one
@@ -45,6 +45,7 @@
 // which is its cheaper way. The clusters that are not measured at the moment idle.
 //
 // Path adds two nodes that store nothing. A crowd publishes on one and subscribes on the other.
+// Zones adds delays between those five nodes, and to their syncs.
 //
 // The four benchmarks Consumers* compare workers with those of a JetStream pull consumer
 // of three replicas. Both wait until their acknowledgements are confirmed.

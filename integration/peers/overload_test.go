@@ -35,7 +35,7 @@ func runOverloads(b *testing.B, section string, workloads []overload) {
 	stored := sizePercent(b) == 100 && rounds(b) >= leastRounds
 	current, baseline := overloadResults{}, overloadResults{}
 	if stored {
-		current = readOverloads(readFile(b, page), section)
+		current = readOverloads(readFile(b, fileOf(b, section)), section)
 	}
 	for _, o := range workloads {
 		b.Run(o.name, func(b *testing.B) {

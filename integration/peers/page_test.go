@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -13,13 +14,14 @@ const (
 	root    = "../../"
 	page    = root + "cmd/pushd/docs/benchmarks.md"
 	picture = root + "cmd/pushd/docs/benchmarks.svg"
+	readme  = root + "README.md"
+	details = "README.md" // has the tables that only contributors need
 )
 
 // place is where a table stands in the page.
 var place = regexp.MustCompile(`(?s)<!-- compare/([a-z-]+) -->\n(.*?)<!-- /compare -->`)
 
-// write puts the table into its place in the page, and brings what depends on the
-// page up to date: the picture, and sentences elsewhere.
+// write puts the table into its place in the page or the details, and updates the headlines and their picture.
 func (t *table) write(b *testing.B) {
 	b.Helper()
 	writeSection(b, t.name, t.markdown()+t.footer())
@@ -46,25 +48,32 @@ func writeSection(b *testing.B, name, markdown string) {
 // storeSection is writeSection without the printing.
 func storeSection(b *testing.B, name, markdown string) {
 	b.Helper()
-	text, measured := readFile(b, page), "Measured on "+environment()+".\n"
+	measured := "Measured on " + environment() + ".\n"
 	if flag.Lookup("test.bench").Value.String() == "." {
-		text = replaceSection(b, text, "environment", measured)
+		replaceSection(b, page, "environment", measured)
 	} else { // a partial run must not put its machine's name on the other tables
-		markdown += measured
+		markdown += "\n" + measured
 	}
-	text = replaceSection(b, text, name, markdown)
-	writeFile(b, page, text)
-	tables := readTables(text)
+	replaceSection(b, fileOf(b, name), name, markdown)
+	tables := readTables(readFile(b, page))
+	replaceSection(b, page, headlinesSection, headlinesMarkdown(tables))
+	replaceSection(b, readme, headlinesSection, headlinesMarkdown(tables))
 	writeFile(b, picture, draw(tables))
-	for _, q := range quotes {
-		q.update(b, tables)
-	}
 }
 
-func replaceSection(b *testing.B, text, name, markdown string) string {
+// fileOf returns the file in which a table belongs.
+func fileOf(b testing.TB, section string) string {
+	b.Helper()
+	if slices.ContainsFunc(readTables(readFile(b, details)), func(t written) bool { return t.name == section }) {
+		return details
+	}
+	return page
+}
+
+func replaceSection(b *testing.B, file, name, markdown string) {
 	b.Helper()
 	found := false
-	text = place.ReplaceAllStringFunc(text, func(old string) string {
+	text := place.ReplaceAllStringFunc(readFile(b, file), func(old string) string {
 		if place.FindStringSubmatch(old)[1] != name {
 			return old
 		}
@@ -72,9 +81,9 @@ func replaceSection(b *testing.B, text, name, markdown string) string {
 		return fmt.Sprintf("<!-- compare/%s -->\n\n%s\n<!-- /compare -->", name, markdown)
 	})
 	if !found {
-		b.Fatalf("%s has no place for the table %s", page, name)
+		b.Fatalf("%s has no place for the table %s", file, name)
 	}
-	return text
+	writeFile(b, file, text)
 }
 
 // written is a table as it stands in the page.
@@ -94,56 +103,6 @@ func readTables(text string) (tables []written) {
 		tables = append(tables, t)
 	}
 	return tables
-}
-
-// quote is a sentence that gives figures of the page.
-type quote struct {
-	file     string
-	sentence string // %s stands for each figure
-	table    string
-	row      int
-	columns  []int
-}
-
-var quotes = []quote{
-	{"README.md", "publishing pauses for %s ms (NATS JetStream: %s ms).", "failover", 1, []int{1, 2}},
-	{"README.md", "an idle WebSocket takes %s KiB of memory (Nchan: %s KiB, centrifuge: %s KiB)", browsersSection, 5, []int{1, 3, 2}},
-	{"README.md", "an SSE stream on HTTP/2 takes %s KiB (Nchan: %s KiB, centrifuge: %s KiB).", browsersSection, 9, []int{1, 3, 2}},
-	{"README.md", "Without TLS, a WebSocket takes %s KiB (Nchan: %s KiB, centrifuge: %s KiB).", "memory", 2, []int{1, 4, 2}},
-	{"README.md", "%s µs of CPU per WebSocket (Nchan: %s µs, centrifuge: %s µs)", browsersSection, 1, []int{1, 3, 2}},
-	{"README.md", "%s µs per SSE stream (Nchan: %s µs, centrifuge: %s µs)", browsersSection, 3, []int{1, 3, 2}},
-	{"README.md", "%s µs per long poll (Nchan: %s µs)", browsersSection, 4, []int{1, 3}},
-	{"README.md", "the pause is %s ms (JetStream: %s ms)", "failover", 2, []int{1, 2}},
-	{"README.md", "a delivery takes %s µs of CPU (centrifuge: %s µs, Nchan: %s µs).", "deliver", 6, []int{1, 2, 4}},
-	{"README.md", "The p99 latency is %s ms (centrifuge: %s ms, Nchan: %s ms).", "deliver-latency", 4, []int{1, 2, 4}},
-}
-
-// pattern matches the sentence with any figures.
-func (q quote) pattern() *regexp.Regexp {
-	return regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(q.sentence), "%s", `[0-9.,]+`))
-}
-
-// update puts the figures of now into the sentence.
-func (q quote) update(b *testing.B, tables []written) {
-	b.Helper()
-	var figures []any
-	for _, t := range tables {
-		for _, column := range q.columns {
-			if t.name == q.table && len(t.rows) > 0 {
-				figures = append(figures, t.rows[q.row][column])
-			}
-		}
-	}
-	if figures == nil {
-		return // not measured yet
-	}
-	old := q.pattern()
-	text := readFile(b, root+q.file)
-	if !old.MatchString(text) {
-		b.Errorf("%s does not say: %s", q.file, q.sentence) // the benchmark's other tables are still written
-		return
-	}
-	writeFile(b, root+q.file, old.ReplaceAllLiteralString(text, fmt.Sprintf(q.sentence, figures...)))
 }
 
 func readFile(b testing.TB, name string) string {

@@ -126,7 +126,7 @@ func (t *table) spread() float64 {
 	return far[len(far)/2]
 }
 
-// ratios says how many times better pushd is than others.
+// ratios compares pushd's figure with those of others.
 func (t *table) ratios(load string) string {
 	against := t.against
 	if against == nil {
@@ -137,13 +137,21 @@ func (t *table) ratios(load string) string {
 		if t.median(load, other) == 0 {
 			continue
 		}
-		ratio := t.median(load, other) / t.median(load, t.servers[0])
-		if t.more {
-			ratio = 1 / ratio
-		}
-		list = append(list, fmt.Sprintf("%s× %s", figure(ratio), other))
+		list = append(list, ratioText(t.median(load, t.servers[0])/t.median(load, other), other))
 	}
 	return strings.Join(list, "; ")
+}
+
+// ratioText states a ratio with its direction, as in "11× less than Nchan".
+func ratioText(ratio float64, other string) string {
+	times, direction := ratio, "more"
+	if ratio < 1 {
+		times, direction = 1/ratio, "less"
+	}
+	if figure(times) == figure(1) {
+		return "the same as " + other
+	}
+	return fmt.Sprintf("%s× %s than %s", figure(times), direction, other)
 }
 
 // best is the best of the others.
