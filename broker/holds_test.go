@@ -189,7 +189,7 @@ func TestAFullTopicRefusesOnlyNewEvents(t *testing.T) {
 		want("1dup 2dup", named, numbered(0))
 		want("0backlog_full", protocol.Publish{Event: protocol.Event{Topic: "jobs.a"}, IfMatch: new(uint64(3))})
 		want("0backlog_full 0backlog_full", numbered(1), end)
-		f.wantRisk("jobs.a is full and refuses publishes: its backlog spans 2 events, and its bound is 2")
+		f.wantRisk("jobs.a is full and refuses publishes: its backlog spans 2 events, and its limit is 2")
 		f.finish(1, 1)
 		want("3 0backlog_full", numbered(1), numbered(2))
 		want("4", end)
@@ -239,7 +239,7 @@ func TestTheBoundOfBytesCountsFromTheOldestUnfinishedEvent(t *testing.T) {
 				t.Errorf("finished up to %d except %v: got %d events stored, want %d", step.floor, step.open, got, step.want)
 			}
 		}
-		f.wantRisk("bytes, and its bound is 100000")
+		f.wantRisk("bytes, and its size limit is 100000")
 	})
 }
 
@@ -267,7 +267,7 @@ func TestNothingIsHeldBeyondItsLimitsWhileTheDiskIsShortOfSpace(t *testing.T) {
 		f.p.NoteSpace(199, 100)
 		f.wantStored("jobs.a", defaultEvents+5, defaultEvents)
 		f.wantStored("jobs.b", 5, 5)
-		f.wantRisk("while the disk is short of space")
+		f.wantRisk("while disk space is low")
 		f.p.NoteSpace(200, 100)
 		f.wantStored("jobs.a", 5, 5)
 		f.wantFirst("jobs.a", 1)

@@ -196,7 +196,7 @@ func (r rooms) check(e *protocol.Event, t *topics.Topic) error {
 		return nil
 	}
 	if room.LastOffset == 0 {
-		return protocol.BacklogFull.Errorf("the disk is short of space and a consumer of topic %s has unfinished events that are over a day old, so nothing was stored; retry when its workers have caught up", e.Topic)
+		return protocol.BacklogFull.Errorf("disk space is low and a consumer of topic %s has unfinished events that are over a day old, so nothing was stored; retry when its workers have caught up", e.Topic)
 	}
 	return protocol.BacklogFull.Errorf("topic %s is full of events that a consumer has not finished, so nothing was stored; retry when its workers have caught up", e.Topic)
 }

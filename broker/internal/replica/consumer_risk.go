@@ -16,7 +16,7 @@ import (
 // RetentionRisk describes a retention limit or a bound that a consumer's backlog approaches, and returns "" if there is none.
 func (p *Replica) RetentionRisk(id string, s *consumer.State, selectors []protocol.Selector, policies *catalog.Catalog) (risk string) {
 	if topic := p.overdueTopic(id); topic != "" {
-		return fmt.Sprintf("its topics refuse publishes: the oldest unfinished event of %s is over a day old while the disk is short of space", topic)
+		return fmt.Sprintf("its topics refuse publishes: the oldest unfinished event of %s is over a day old while disk space is low", topic)
 	}
 	open := p.oldestOpen(s)
 	p.eachRetaining(selectors, func(t *topics.Topic) {
@@ -62,12 +62,12 @@ func (p *Replica) refusalRisk(t *topics.Topic, position uint64, limits catalog.L
 		return ""
 	}
 	backlog := p.backlogFrom(t, max(position, p.firstUnfinished(t, &limits, true)), near.bytes)
-	amount := fmt.Sprintf("%d events, and its bound is %d", backlog.events, bound.events)
+	amount := fmt.Sprintf("%d events, and its limit is %d", backlog.events, bound.events)
 	if backlog.events < near.events || backlog.events < bound.events && backlog.bytes >= bound.bytes {
-		amount = fmt.Sprintf("%d bytes, and its bound is %d", backlog.bytes, bound.bytes)
+		amount = fmt.Sprintf("%d bytes, and its size limit is %d", backlog.bytes, bound.bytes)
 	}
 	if p.Space().Refuses {
-		amount += " while the disk is short of space"
+		amount += " while disk space is low"
 	}
 	switch {
 	case backlog.reaches(bound):

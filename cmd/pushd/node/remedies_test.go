@@ -109,7 +109,7 @@ func TestAddingWorkersOnAShortDiskLosesNoJob(t *testing.T) {
 		b.putPolicy(protocol.Policy{Pattern: "jobs", MaxEvents: 10, WhenFull: protocol.WhenFullReject})
 		b.setFree(shortMiB)
 		b.wantPublish("retry when its workers have caught up")
-		b.wantResponse(http.MethodGet, "/v1/consumers/mailer", "", `short of space; add workers or disk space"`)
+		b.wantResponse(http.MethodGet, "/v1/consumers/mailer", "", `disk space is low; add workers or disk space"`)
 		b.wantJobs(backlogJobs)
 		b.wantPublish(`"offset":301`)
 	})
