@@ -37,10 +37,12 @@ func (e Encoding) IsSSE() bool { return e == SSE || e == SSEEnvelope }
 
 // Line returns a frame with one line of pushd.v1.json, which payload appends.
 func (e Encoding) Line(payload func(dst []byte) []byte) []byte {
+	const usualBytes = 256 // an acknowledgement fits
+	dst := make([]byte, 0, usualBytes)
 	if e == Binary {
-		return appendRecord(nil, payload(nil))
+		return appendRecord(dst, payload(make([]byte, 0, usualBytes)))
 	}
-	dst, start := websocket.OpenFrame(nil)
+	dst, start := websocket.OpenFrame(dst)
 	return websocket.CloseFrame(payload(dst), start, ws.OpText)
 }
 

@@ -28,13 +28,21 @@ func (p *Replica) view(step func()) {
 }
 
 // tryView runs a step under the read lock once. It returns nil if the step has completed.
-func (p *Replica) tryView(step func()) *paging.Miss { return p.viewWith(paging.Attempt, step) }
+func (p *Replica) tryView(step func()) *paging.Miss { return p.viewWith(abortOnMiss, step) }
 
-// runner calls a step: [paging.Attempt] or [waitForDisk].
-type runner func(step func()) *paging.Miss
+// runner is a way to call a step. If it were a function, every step and all that it refers to would be on the heap.
+type runner int
 
-// waitForDisk is the last resort of a step that keeps missing pages, because the page cache may be too small for it.
-func waitForDisk(step func()) *paging.Miss {
+const (
+	abortOnMiss runner = iota
+	// waitForDisk is the last resort of a step that keeps missing pages, because the page cache may be too small for it.
+	waitForDisk
+)
+
+func (r runner) call(step func()) *paging.Miss {
+	if r == abortOnMiss {
+		return paging.Attempt(step)
+	}
 	step()
 	return nil
 }
@@ -42,7 +50,7 @@ func waitForDisk(step func()) *paging.Miss {
 func (p *Replica) viewWith(run runner, step func()) *paging.Miss {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return run(step)
+	return run.call(step)
 }
 
 // viewInParts runs a step of background work under the read lock, within the budget, for as long as it reports more.
@@ -64,7 +72,7 @@ type outcome struct {
 // needs no second. After maxMisses without progress, one attempt waits for the disk.
 func (p *Replica) inParts(pace pace, attempt func(runner) outcome) {
 	loader, misses := paging.Loader{Wide: true}, 0
-	for o := attempt(paging.Attempt); o.more || o.miss != nil; {
+	for o := attempt(abortOnMiss); o.more || o.miss != nil; {
 		switch {
 		case o.miss != nil && pace == urgent:
 			loader.Load(o.miss)
@@ -78,9 +86,9 @@ func (p *Replica) inParts(pace pace, attempt func(runner) outcome) {
 		case misses >= maxMisses:
 			o = attempt(waitForDisk)
 		case pace == urgent || o.miss != nil:
-			o = attempt(paging.Attempt)
+			o = attempt(abortOnMiss)
 		default:
-			p.budget.step(func() { o = attempt(paging.Attempt) })
+			p.budget.step(func() { o = attempt(abortOnMiss) })
 		}
 	}
 }
@@ -114,7 +122,7 @@ type shareUsed struct{}
 // attempt runs a step that changes the state, once. A missing page or [Replica.spend] interrupts it, and then more is
 // true. The state must be valid at those points. p.mu is held for writing.
 func (p *Replica) attempt(step func() (more bool)) (more bool, miss *paging.Miss) {
-	o := p.attemptWith(paging.Attempt, step)
+	o := p.attemptWith(abortOnMiss, step)
 	return o.more, o.miss
 }
 
@@ -126,7 +134,7 @@ func (p *Replica) attemptWith(run runner, step func() (more bool)) (o outcome) {
 			panic(r)
 		}
 	}()
-	o.miss = run(func() { o.more = step() })
+	o.miss = run.call(func() { o.more = step() })
 	return o
 }
 
