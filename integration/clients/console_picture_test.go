@@ -4,25 +4,51 @@ package clients
 
 import (
 	"fmt"
-	"net/http"
+	"math"
+	"os"
 	"testing"
+	"time"
 
 	"github.com/pushd/pushd/integration/internal/browser"
 	"github.com/pushd/pushd/integration/internal/harness"
+	"github.com/pushd/pushd/protocol/client"
 )
 
-// With PUSHD_SCREENSHOTS, this test also saves the guide's console.png.
+// With PUSHD_SCREENSHOTS, this test first fills the charts for 15 minutes, and then saves the guide's console.png.
 func TestTheConsoleLooksAsPictured(t *testing.T) {
 	t.Parallel()
-	b, node := browser.Start(t), harness.StartNode(t, "n1")
-	u := openConsole(t, b, node, node)
-	for order := 4100; order < 4140; order++ {
-		for _, step := range []string{"created", "paid", "shipped"} {
-			event := fmt.Sprintf(`{"topic":"orders.eu","type":"order.%s","data":{"order":%d,"total":%d,"currency":"EUR"}}`, step, order, 20+order*37%109)
-			u.asks(http.MethodPost, "/v1/events", "["+event+"]")
+	b, nodes := browser.Start(t), harness.StartCluster(t, 3)
+	for i, via := range []client.Transport{client.WebSocket, client.WebSocket, client.WebSocket, client.SSE, client.SSE, client.LongPoll} {
+		sub, err := harness.NewTestClient(t, nodes, i).Subscribe(t.Context(), client.SubscribeOptions{Topics: []string{"orders.eu"}, Transport: via})
+		if err != nil {
+			t.Fatal(err)
 		}
+		go func() {
+			defer sub.Close()
+			for range sub.All(t.Context()) {
+			}
+		}()
 	}
-	u.visits("topics/orders.eu", "live 50 events", "order.shipped", `"order":4139`, "24h, 10,000 events, 64 MiB")
-	u.wantOffsets(120, 71)
+	load := harness.NewLoad(t)
+	load.Publish("orders.eu", 1, publishInWaves(t, harness.NewTestClient(t, nodes, 0)))
+	load.WaitFor(20)
+	if os.Getenv("PUSHD_SCREENSHOTS") != "" {
+		time.Sleep(15 * time.Minute)
+	}
+	u := openConsole(t, b, nodes[0], nodes[1])
+	u.sees("Healthy. 3 nodes, 3 partitions with 3 replicas each.", "Throughput", "Publish latency", "Nodes and partitions")
+	u.run(`document.body.style.zoom = "85%"`) // so that the nodes fit
 	appPage{t, u.tab}.screenshotAt("console", 1280)
+	u.visits("topics/orders.eu", "live", fmt.Sprint(load.Stop()["orders.eu"]), "24h, 10,000 events, 64 MiB")
+}
+
+// publishInWaves publishes between 5 and 15 events per second.
+func publishInWaves(t *testing.T, c *client.Client) func([]client.Event) error {
+	began := time.Now()
+	return func(events []client.Event) error {
+		perSecond := 10 + 5*math.Sin(time.Since(began).Minutes()*2)
+		time.Sleep(time.Duration(float64(time.Second) / perSecond))
+		_, err := c.PublishEvent(t.Context(), events[0], client.PublishOptions{})
+		return err
+	}
 }
