@@ -37,6 +37,7 @@ type record struct {
 	summed bool                // see [Scheme.Record]
 	seen   map[string]struct{} // who was there since this began
 	sure   bool                // that all who are anywhere were, when it last looked
+	chains chains
 
 	// The state that the record describes, up to the offset last.
 	last     uint64
@@ -68,10 +69,15 @@ func (r *record) step(ctx context.Context, loaded *bool) error {
 		*loaded = true
 	}
 	there, listed, all := r.of.Presence.RollCall(ctx, r.topic)
+	return r.update(ctx, there.Members, listed, all)
+}
+
+// update stores the events that lead to a list of members. listed and all are those of [record.lacking].
+func (r *record) update(ctx context.Context, there []protocol.Member, listed, all bool) error {
 	r.sure = all
-	r.recall(there.Members)
+	r.recall(there)
 	for {
-		batch := r.lacking(there.Members, listed, all)
+		batch := r.lacking(there, listed, all)
 		if len(batch) == 0 {
 			return nil
 		}
@@ -83,7 +89,7 @@ func (r *record) step(ctx context.Context, loaded *bool) error {
 
 // load reads the existing record.
 func (r *record) load(ctx context.Context) error {
-	*r = record{of: r.of, topic: r.topic, name: r.name, summed: r.summed, seen: r.seen, members: map[string]protocol.Member{}, gone: map[string]struct{}{}}
+	*r = record{of: r.of, topic: r.topic, name: r.name, summed: r.summed, seen: r.seen, chains: r.chains, members: map[string]protocol.Member{}, gone: map[string]struct{}{}}
 	info, err := r.of.Broker.Topic(ctx, r.name)
 	if errors.Is(err, &protocol.Error{Code: protocol.NoSuchTopic}) {
 		return nil
@@ -91,13 +97,23 @@ func (r *record) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if info.FirstOffset > 1 {
+		r.last, r.expired = info.FirstOffset-1, time.Now().Add(-recordLag)
+	}
+	if err := r.read(ctx); err != nil {
+		return err
+	}
+	if r.last < info.LastOffset { // the subscription may be behind, or the events may just have expired
+		return fmt.Errorf("read %s up to offset %d of %d", r.name, r.last, info.LastOffset)
+	}
+	return nil
+}
+
+// read applies the retained events.
+func (r *record) read(ctx context.Context) error {
 	selector, err := protocol.ParseSelector(r.name)
 	if err != nil {
 		return err
-	}
-	r.last = info.LastOffset
-	if info.FirstOffset > 1 {
-		r.expired = time.Now().Add(-recordLag)
 	}
 	sub, err := r.of.Broker.Subscribe([]protocol.Selector{selector}, wire.Start{Kind: wire.StartEarliest}, broker.SubscribeOptions{})
 	if err != nil {
@@ -149,11 +165,11 @@ func (r *record) recall(there []protocol.Member) {
 
 // take applies an event of the record.
 func (r *record) take(e *protocol.Event) {
+	r.last = max(r.last, e.Offset)
 	var v entry
 	if json.Unmarshal(e.Data, &v) != nil {
 		return
 	}
-	r.last = max(r.last, e.Offset)
 	switch e.Type {
 	case r.of.names.occupied:
 		r.occupied = true
@@ -234,18 +250,4 @@ func (r *record) event(kind string, m *protocol.Member, count int, follows uint6
 		Event:   protocol.Event{Topic: r.name, Type: kind, ContentType: "application/json", Data: data},
 		IfMatch: &follows,
 	}
-}
-
-// store publishes events one after the other and applies those that were
-// stored.
-func (r *record) store(ctx context.Context, batch []protocol.Publish) error {
-	for i, result := range r.of.Broker.PublishBatch(ctx, batch) {
-		if result.Err != nil {
-			return result.Err
-		}
-		e := batch[i].Event
-		e.Offset = result.Offset
-		r.take(&e)
-	}
-	return nil
 }

@@ -2,12 +2,10 @@ package presencelog
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -20,8 +18,7 @@ func memberSince(id string, after time.Duration) protocol.Member {
 
 // emptyRecord is one that was loaded and had nothing.
 func emptyRecord() *record {
-	logged := &catalog.Catalog{Policies: []protocol.Policy{{Pattern: "room", Presence: "log"}}}
-	r := newRecord(New(context.Background(), Options{Catalog: func() *catalog.Catalog { return logged }}), "room")
+	r := newRecord(New(context.Background(), Options{Catalog: loggedRoom}), "room")
 	r.members, r.gone = map[string]protocol.Member{}, map[string]struct{}{}
 	return r
 }
@@ -83,10 +80,7 @@ func TestAMemberThatANewLeaderHasNotSeenHasNotLeftYet(t *testing.T) {
 
 func TestALongRecordIsStoredInParts(t *testing.T) {
 	r := emptyRecord()
-	var there []protocol.Member
-	for i := range protocol.MaxBatchEvents + 500 {
-		there = append(there, memberSince(fmt.Sprint("m", i), 0))
-	}
+	there := crowd(protocol.MaxBatchEvents + 500)
 	total := 0
 	for {
 		got := r.stores(t, true, true, there...)

@@ -1,0 +1,95 @@
+package presencelog
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// partition is the only partition of a broker, and its log. It has the record of the topic "room".
+type partition struct {
+	t          testing.TB
+	broker     *broker.Broker
+	commitTime time.Duration
+
+	mu        sync.Mutex // guards what follows, and orders the entries
+	entries   uint64
+	lastEntry []byte
+}
+
+func newPartition(t testing.TB, commitTime time.Duration) *partition {
+	p := &partition{t: t, commitTime: commitTime, broker: broker.New(broker.Options{Self: "self", Dir: t.TempDir()})}
+	t.Cleanup(p.broker.Close)
+	p.broker.SetCatalog(loggedRoom())
+	p.broker.Partition(0)
+	p.broker.OpenPartition(0, p)
+	return p
+}
+
+func loggedRoom() *catalog.Catalog {
+	return &catalog.Catalog{Partitions: [][]string{{"self"}}, Policies: []protocol.Policy{{Pattern: "room", Presence: "log"}}}
+}
+
+func (p *partition) Propose(_ context.Context, entry []byte) (any, error) {
+	time.Sleep(p.commitTime)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.entries++
+	p.lastEntry = entry
+	return p.broker.Partition(0).Apply(p.entries, entry), nil
+}
+
+func (*partition) Leader() (string, bool)            { return "self", true }
+func (*partition) IsLeader() bool                    { return true }
+func (*partition) Established(context.Context) error { return nil }
+func (*partition) Current() bool                     { return true }
+func (*partition) Writable() error                   { return nil }
+
+// newWriter returns the loaded record of a recorder of its own, as on another node.
+func (p *partition) newWriter() *record {
+	r := newRecord(New(p.t.Context(), Options{Broker: p.broker, Catalog: loggedRoom}), "room")
+	p.check(r.load(p.t.Context()))
+	return r
+}
+
+func (p *partition) check(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// events returns the whole record.
+func (p *partition) events() (events []protocol.Event) {
+	selectors, err := protocol.ParseSelectors([]string{Prefix + "room"})
+	p.check(err)
+	sub, err := p.broker.Subscribe(selectors, wire.Start{Kind: wire.StartEarliest}, broker.SubscribeOptions{})
+	p.check(err)
+	defer sub.Close()
+	sub.Settle(p.t.Context())
+	for {
+		page, err := sub.Pull(protocol.MaxPageEvents)
+		p.check(err)
+		if len(page.Items) == 0 {
+			return events
+		}
+		for _, item := range page.Items {
+			events = append(events, item.Event.Event)
+		}
+	}
+}
+
+// crowd returns n members.
+func crowd(n int) (members []protocol.Member) {
+	for i := range n {
+		members = append(members, memberSince(fmt.Sprint("m", i), 0))
+	}
+	return members
+}

@@ -1,0 +1,63 @@
+package presencelog
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pushd/pushd/broker/command"
+)
+
+const largeRoom = 5000
+
+func TestALargeRoomTakesFewLogEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPartition(t, 0)
+		p.check(p.newWriter().update(t.Context(), crowd(largeRoom), true, true))
+		if events := len(p.events()); events != 1+largeRoom || p.entries > 12 {
+			t.Errorf("got %d events in %d entries, want %d in at most 12", events, p.entries, 1+largeRoom)
+		}
+	})
+}
+
+// A partition remembers a limited number of producers, which applications need.
+func TestOnlyBurstsTakeAProducerAndARecordTakesOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPartition(t, 0)
+		r := p.newWriter()
+		producerFor := func(members int) string {
+			p.check(r.load(t.Context()))
+			p.check(r.update(t.Context(), crowd(members), true, true))
+			c, err := command.Decode(p.lastEntry, nil)
+			p.check(err)
+			if producer := c.Proposals[0].Producer; producer != nil {
+				return producer.ID
+			}
+			return ""
+		}
+		if got := producerFor(2); got != "" {
+			t.Errorf("two joins: got the producer %q, want none", got)
+		}
+		if first, second := producerFor(100), producerFor(200); first == "" || second != first {
+			t.Errorf("two bursts: got the producers %q and %q, want one", first, second)
+		}
+	})
+}
+
+// BenchmarkRecord measures the joins and leaves of a room whose members come and go together.
+func BenchmarkRecord(b *testing.B) {
+	for _, commitTime := range []time.Duration{0, 5 * time.Millisecond} {
+		for _, members := range []int{1, largeRoom} {
+			b.Run(fmt.Sprintf("commit=%v/members=%d", commitTime, members), func(b *testing.B) {
+				p, there := newPartition(b, commitTime), crowd(members)
+				r := p.newWriter()
+				b.ReportAllocs()
+				for b.Loop() {
+					p.check(r.update(b.Context(), there, true, true))
+					p.check(r.update(b.Context(), nil, true, true))
+				}
+			})
+		}
+	}
+}
