@@ -116,12 +116,28 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"steps: a topic is done before its early gaps are collected", "internal/replica/consumer_gaps.go",
 		"if e.until[t.Name] < until {", "if e.until[t.Name] < until {\ne.until[t.Name] = until", "unstable",
 	},
+	{
+		"replicas: a restored state lacks the progress from before replays", "internal/replica/snapshot_restore.go",
+		"next.becomeChild()", "next.becomeChild()\nnext.beforeRewind = rewinds{}", "beforeRewind",
+	},
+	{
+		"replicas: a purge does not complete the due removals", "internal/replica/forget.go",
+		"if p.policies.enforce(t); t.Exists()", "if t.Exists()", "stamps|tombstones|topics",
+	},
+	{
+		"replicas: a restored topic expires by the node's clock", "internal/replica/trim_apply.go",
+		"p.positionBefore(p.time-", "p.positionBefore(p.now().UnixNano()-", "segments|stamps|topics",
+	},
+	{
+		"replicas: a lane records the node's clock", "internal/replica/apply_batches.go",
+		"p.lanes.Record(batch, p.time,", "p.lanes.Record(batch, p.now().UnixNano(),", "lanes",
+	},
 }
 
 const teethHistories = "3000" // within which each bug must be found
 
 // TestHistoriesFindPlantedBugs checks that each bug still has its place. With PUSHD_TEETH, it builds the package with
-// one bug at a time, and requires TestHistories to fail.
+// one bug at a time, and requires the test of [finderOf] to fail.
 func TestHistoriesFindPlantedBugs(t *testing.T) {
 	for _, bug := range plantedBugs {
 		t.Run(bug.name, func(t *testing.T) {
@@ -136,7 +152,7 @@ func TestHistoriesFindPlantedBugs(t *testing.T) {
 			if os.Getenv("PUSHD_TEETH") == "" {
 				return
 			}
-			out := runWith(t, path, strings.Replace(string(text), bug.text, bug.with, 1))
+			out := runWith(t, finderOf(bug.name), path, strings.Replace(string(text), bug.text, bug.with, 1))
 			found := regexp.MustCompile(`seed \d+: WRONG: (` + bug.finds + `): .*`).FindString(out)
 			if found == "" {
 				t.Errorf("got no violation of the kind %s:\n%s", bug.finds, out)
@@ -146,8 +162,19 @@ func TestHistoriesFindPlantedBugs(t *testing.T) {
 	}
 }
 
-// runWith returns the output of TestHistories with another text for one source file.
-func runWith(t *testing.T, path, text string) string {
+// finder is a test that plays random histories.
+type finder struct{ test, dir string }
+
+// finderOf returns the test that has to find a bug.
+func finderOf(bug string) finder {
+	if strings.HasPrefix(bug, "replicas: ") {
+		return finder{"TestReplicasOfOneLogAgree", "../replica"}
+	}
+	return finder{"TestHistories", "."}
+}
+
+// runWith returns the output of a test with another text for one source file.
+func runWith(t *testing.T, f finder, path, text string) string {
 	dir := t.TempDir()
 	patched, overlay := filepath.Join(dir, "patched.go"), filepath.Join(dir, "overlay.json")
 	replace, err := json.Marshal(map[string]any{"Replace": map[string]string{path: patched}})
@@ -159,7 +186,7 @@ func runWith(t *testing.T, path, text string) string {
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.Command("go", "test", "-count=1", "-vet=off", "-timeout", "5m", "-overlay", overlay, "-run", "^TestHistories$", ".")
+	cmd := exec.Command("go", "test", "-count=1", "-vet=off", "-timeout", "5m", "-overlay", overlay, "-run", "^"+f.test+"$", f.dir)
 	cmd.Env = append(os.Environ(), "PUSHD_SEED=1", "PUSHD_HISTORIES="+teethHistories)
 	out, _ := cmd.CombinedOutput() // the caller looks for the violation
 	return string(out)

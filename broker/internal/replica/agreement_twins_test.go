@@ -1,0 +1,178 @@
+package replica
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/command"
+)
+
+// twins are two replicas of one log. The leader completes its background work after every entry. The follower has a wrong
+// clock, and does that work only when it is told to.
+type twins struct {
+	t                *testing.T
+	seed             uint64
+	now              time.Time
+	leader, follower *Replica
+	skew             time.Duration // of the follower's clock
+	lateStamps       bool          // the follower has restarted without records that its snapshot retains
+
+	log      []loggedEntry // the entry of index i is log[i-1]
+	snapshot []byte        // the follower's newest
+	script   []string      // what has happened, for the message of a failure
+}
+
+// loggedEntry is an entry with the leader's result.
+type loggedEntry struct {
+	data   []byte
+	result string
+}
+
+func newTwins(t *testing.T, seed uint64) *twins {
+	w := &twins{t: t, seed: seed, now: time.Unix(1_800_000_000, 0), skew: time.Hour}
+	w.leader, w.follower = w.open(0, t.TempDir(), new(time.Duration)), w.open(0, t.TempDir(), &w.skew)
+	w.takeSnapshot()
+	return w
+}
+
+// open returns an empty replica with the options of the binary.
+func (w *twins) open(id uint16, dir string, skew *time.Duration) *Replica {
+	c := &catalog.Catalog{Partitions: [][]string{{"self"}}}
+	p := New(Options{
+		ID: id, Dir: dir, Guarded: true,
+		Catalog: func() *catalog.Catalog { return c }, Now: func() time.Time { return w.now.Add(*skew) },
+	})
+	w.t.Cleanup(p.Close)
+	return p
+}
+
+// apply appends an entry to the log, and applies it to both replicas.
+func (w *twins) apply(what string, entry []byte) {
+	index := uint64(len(w.log) + 1)
+	w.note(fmt.Sprintf("entry %d: %s", index, what))
+	w.log = append(w.log, loggedEntry{entry, w.resultOf(w.leader, index, entry)})
+	w.leader.Tend(w.now)
+	w.follow(index)
+}
+
+// follow applies an entry to the follower, which must get the leader's result.
+func (w *twins) follow(index uint64) {
+	e := w.log[index-1]
+	w.wantEqual("result", w.resultOf(w.follower, index, e.data), e.result)
+}
+
+func (w *twins) resultOf(p *Replica, index uint64, entry []byte) string {
+	c, err := command.Decode(entry, nil)
+	w.check(err)
+	return fmt.Sprintf("entry %d: %s", index, describeResult(&c, p.Apply(index, entry)))
+}
+
+func (w *twins) tend() {
+	w.note("the follower applies retention")
+	w.follower.Tend(w.now.Add(w.skew))
+}
+
+func (w *twins) compact() {
+	w.note("the follower compacts")
+	w.follower.Probe().EndSegment()
+	w.check(w.follower.Probe().Rewrite())
+}
+
+func (w *twins) takeSnapshot() {
+	w.note("the follower takes a snapshot")
+	s, err := w.follower.Snapshot()
+	w.check(err)
+	w.snapshot = w.persist(s)
+	s.Committed()
+}
+
+func (w *twins) persist(s *Snapshot) []byte {
+	var b bytes.Buffer
+	w.check(s.Persist(&b))
+	return b.Bytes()
+}
+
+// restart starts the follower from its newest snapshot, and replays the entries after that. Its clock errs the other way.
+func (w *twins) restart() {
+	w.note("the follower restarts")
+	w.follower.Close()
+	w.skew = -w.skew
+	w.follower = w.open(w.follower.id, w.follower.dir, &w.skew)
+	w.check(w.follower.Restore(bytes.NewReader(w.snapshot), ""))
+	unindexed := hasUnindexedEvents(w.follower)
+	w.lateStamps = w.lateStamps || w.follower.IsAhead() || unindexed
+	for index := w.follower.entry + 1; index <= uint64(len(w.log)); index++ {
+		w.follow(index)
+	}
+	if unindexed { // their segment counts them as retained until then
+		w.compact()
+	}
+}
+
+// hasUnindexedEvents reports whether a segment was sealed after the snapshot, when one of its topics had been forgotten.
+func hasUnindexedEvents(p *Replica) bool {
+	for _, t := range liveTopics(p) {
+		if t.Exists() && p.countRecords(t, t.RetainedAfter(), p.position) < t.Events() {
+			return true
+		}
+	}
+	return false
+}
+
+// switchToChildren replaces the frozen replicas by their children, which begin a log of their own.
+func (w *twins) switchToChildren(split catalog.Split) {
+	w.note("the children take over")
+	w.leader, _ = w.seedChild(w.leader, split, new(time.Duration))
+	w.follower, w.snapshot = w.seedChild(w.follower, split, &w.skew)
+	w.log = nil
+}
+
+func (w *twins) seedChild(parent *Replica, split catalog.Split, skew *time.Duration) (child *Replica, snapshot []byte) {
+	child = w.open(split.Child, w.t.TempDir(), skew)
+	s, release, err := parent.Seed(split, child)
+	w.check(err)
+	defer release()
+	snapshot = w.persist(s)
+	w.check(child.Restore(bytes.NewReader(snapshot), ""))
+	return child, snapshot
+}
+
+// compare compares the states. That completes the follower's background work, so it would hide bugs if it were frequent.
+func (w *twins) compare() {
+	w.note("compare")
+	got, want := describeState(w.follower), describeState(w.leader)
+	if w.lateStamps { // the log no longer tells when those records were due
+		delete(want, "stamps")
+	}
+	for _, name := range slices.Sorted(maps.Keys(want)) {
+		w.wantEqual(name, got[name], want[name])
+	}
+}
+
+// wantEqual reports the first line in which two descriptions differ.
+func (w *twins) wantEqual(name, follower, leader string) {
+	if follower == leader {
+		return
+	}
+	got, want := strings.Split(follower+"\nnothing", "\n"), strings.Split(leader+"\nnothing", "\n")
+	i := 0
+	for got[i] == want[i] {
+		i++
+	}
+	w.t.Fatalf("seed %d: WRONG: %s: the follower has %q, the leader %q, after:\n%s", w.seed, name, got[i], want[i], strings.Join(w.script, "\n"))
+}
+
+func (w *twins) note(what string) { w.script = append(w.script, what) }
+
+func (w *twins) check(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatalf("seed %d: %v, after:\n%s", w.seed, err, strings.Join(w.script, "\n"))
+	}
+}
