@@ -76,7 +76,7 @@ func exceeds(t *topics.Topic, l *catalog.Limits, exemptEvents, exemptBytes uint6
 // stampExcess returns the stamp of a record that limits remove by count or size. now is as for trimTopic.
 func (p *Replica) stampExcess(w segment.Span, l *catalog.Limits, now int64) topics.Removal {
 	active := p.policies.logged.Load().active
-	if active && (p.aging.due < p.time || p.policies.inPass) {
+	if active && (!p.aging.begun || p.aging.due < p.time || p.policies.inPass) {
 		if s, i, ok := p.findRecord(w.Position); ok && s.Time(i)+int64(hardAge(l)) < p.time {
 			return p.stamper(p.now().UnixNano()).expiry(s.Time(i) + int64(l.Age)) // it had expired before
 		}
