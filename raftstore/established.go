@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// firstBarrier is the barrier with which a leader establishes itself. Callers share it, because each further one would cost a
-// slow follower a sync of its own.
+// firstBarrier is the barrier with which a leader establishes itself. Callers share it, because each further one would cost
+// the leader a sync of its own.
 type firstBarrier struct {
 	mu      sync.Mutex // guards pending
 	pending *barrierResult

@@ -32,6 +32,7 @@ type Group struct {
 	changes   chan struct{} // capacity 1
 	unled     chan struct{} // capacity 1: signals that no leader is known any more
 
+	started       atomic.Bool   // the field raft is set; hashicorp/raft calls the stores before that
 	established   atomic.Uint64 // term in which this replica has applied all that earlier leaders committed
 	firstBarrier  firstBarrier
 	wantsSnapshot atomic.Bool
@@ -76,6 +77,7 @@ func openGroup(s *Store, id uint16, sm StateMachine, bootstrap []string) (*Group
 		g.transport.cancel()
 		return nil, cmp.Or(g.machine.failed, g.log.Unreadable(), err) // hashicorp/raft does not return these
 	}
+	g.started.Store(true)
 	g.log.OnDamage(g.Quarantine)
 	g.snapshots.watch(g.Quarantine, g.machine.replaceUnreadable, sm)
 	g.observer = raft.NewObserver(nil, false, g.observe)
@@ -101,7 +103,7 @@ func (g *Group) newRaft() (r *raft.Raft, err error) {
 		}
 	}()
 	stable := &stableStore{raftLog: g.log, wal: g.store.wal, waiting: &g.storesVote}
-	return raft.NewRaft(g.config(), g.machine, g.log, stable, g.snapshots, g.transport)
+	return raft.NewRaft(g.config(), g.machine, logStore{g.log, g.isFollower}, stable, g.snapshots, g.transport)
 }
 
 // incarnate returns the incarnation of the replica. A replica without data gets a new one.
@@ -377,6 +379,8 @@ func (g *Group) receiveAttachments() (*attachmentReceiver, error) {
 	aside := func(name string) (string, error) { return g.store.quarantined(groupDir(g.id) + "-" + name) }
 	return &attachmentReceiver{snapshots: g.snapshots, held: held, aside: aside, arrived: map[string]int64{}}, nil
 }
+
+func (g *Group) isFollower() bool { return g.started.Load() && g.raft.State() == raft.Follower }
 
 // following returns the leader that this replica follows. ok is false if it does not follow any.
 func (g *Group) following() (leader string, term uint64, ok bool) {

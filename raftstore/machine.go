@@ -127,7 +127,7 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &fsmSnapshot{snap}, nil
+	return &loggedSnapshot{fsmSnapshot{snap}, m.group.log}, nil
 }
 
 // repeatSnapshot takes the newest snapshot again, with the state machine's present attachments. hashicorp/raft takes
@@ -216,3 +216,19 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 }
 
 func (s *fsmSnapshot) Release() { s.snap.Release() }
+
+// loggedSnapshot is a snapshot that never gets ahead of the log on disk. It can end at a barrier, which is not applied and
+// for which a follower has therefore not waited.
+type loggedSnapshot struct {
+	fsmSnapshot
+	log raftLog
+}
+
+func (s *loggedSnapshot) Persist(sink raft.SnapshotSink) error {
+	if own, ok := sink.(*snapshotSink); ok {
+		if err := s.log.WaitDurable(own.manifest.Index); err != nil {
+			return err
+		}
+	}
+	return s.fsmSnapshot.Persist(sink)
+}

@@ -38,10 +38,15 @@ func (l raftLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{
 // StoreLogs appends entries. If all are commands, it does not wait for the disk: answers, commits and Apply do that
 // (DESIGN.md).
 func (l raftLog) StoreLogs(logs []*raft.Log) error {
+	return l.store(logs, func(t raft.LogType) bool { return t != raft.LogCommand })
+}
+
+// store appends entries, and waits for the disk if one is of a type that needs it.
+func (l raftLog) store(logs []*raft.Log, needsSync func(raft.LogType) bool) error {
 	wait := false
 	entries := make([]wal.Entry, len(logs))
 	for i, e := range logs {
-		wait = wait || e.Type != raft.LogCommand
+		wait = wait || needsSync(e.Type)
 		entries[i] = wal.Entry{Index: e.Index, Term: e.Term, Type: uint8(e.Type), Data: e.Data, Extensions: e.Extensions}
 	}
 	lsn := l.Append(entries)
@@ -70,6 +75,21 @@ func (l raftLog) GetLog(index uint64, out *raft.Log) error {
 		runtime.Goexit()
 	}
 	return err // the group is being opened, so there is no replica to stop
+}
+
+// logStore is the raft.LogStore of a running replica.
+type logStore struct {
+	raftLog
+	follows func() bool
+}
+
+// StoreLogs is [raftLog.StoreLogs], except that a follower waits only for configurations. Its acknowledgements wait for the
+// disk anyway, and each barrier would keep it from taking entries and commit notices for up to two syncs.
+func (s logStore) StoreLogs(logs []*raft.Log) error {
+	if !s.follows() {
+		return s.raftLog.StoreLogs(logs)
+	}
+	return s.store(logs, func(t raft.LogType) bool { return t == raft.LogConfiguration })
 }
 
 // stableStore is a group's raft.StableStore. Only the main goroutine of hashicorp/raft writes to it.
