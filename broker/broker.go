@@ -100,6 +100,8 @@ type Options struct {
 	// RaiseFloor is called before an entry is proposed that only nodes with a feature can read. It keeps older releases out
 	// of the cluster and its data directories, and must be cheap once it has; may be nil.
 	RaiseFloor func(context.Context, internode.Feature)
+	// DiskDelay returns how much longer than usual a list waits for this node, because its disk is slow; nil means 0.
+	DiskDelay func() time.Duration
 }
 
 // Broker serves the publishers and readers of one node.
@@ -157,6 +159,9 @@ func newBroker(o Options) *Broker {
 	}
 	if o.RaiseFloor == nil {
 		o.RaiseFloor = func(context.Context, internode.Feature) {}
+	}
+	if o.DiskDelay == nil {
+		o.DiskDelay = func() time.Duration { return 0 }
 	}
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	o.TailBytes, o.ScrubRate = cmp.Or(o.TailBytes, replica.DefaultTailBytes), cmp.Or(o.ScrubRate, defaultScrubRate)

@@ -47,9 +47,9 @@ func (b *Broker) CaughtUp(ctx context.Context, since map[uint16]time.Time) (part
 
 // awaitListable waits until this node is current, or returns the error of [RequireCurrent].
 func (b *Broker) awaitListable(ctx context.Context, partitions []uint16) (current bool, err error) {
-	arrived := time.Now()
+	arrived := time.Now().Add(1) // an answer of the same instant may be older
 	if current = b.hub.AwaitAcked(ctx, partitions); !current && ctx.Value(allowStale{}) == nil {
-		ctx, cancel := context.WithTimeout(ctx, listPatience)
+		ctx, cancel := context.WithTimeout(ctx, listPatience+b.options.DiskDelay())
 		defer cancel()
 		current = b.hub.AwaitCurrent(ctx, partitions, arrived)
 	}

@@ -51,6 +51,22 @@ func (s *Set) Current(partition uint16, since time.Time, position uint64) bool {
 	return false
 }
 
+// AdvanceAcked advances [Set.Acked] to cover everything that any node acknowledged before a time. It reports whether a
+// leader has confirmed that position. It does not wait.
+func (s *Set) AdvanceAcked(partition uint16, since time.Time) (confirmed bool) {
+	if s.HasAllAcked(partition) {
+		return true
+	}
+	s.mu.Lock()
+	newest := s.confirmed[partition][0]
+	s.mu.Unlock()
+	if newest.at.IsZero() || newest.at.Before(since) {
+		return false
+	}
+	s.Acked.Advance(partition, newest.position)
+	return true
+}
+
 // KeepCurrent has a partition's position confirmed in the background for the next minute, so that reads need no round
 // trip of their own. The channel is closed after the next round.
 func (s *Set) KeepCurrent(partition uint16) <-chan struct{} {

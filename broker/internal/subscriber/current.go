@@ -45,18 +45,54 @@ func (h *Hub) AwaitAcked(ctx context.Context, partitions []uint16) (current bool
 }
 
 // AwaitCurrent is AwaitAcked for callers that can wait for an election or a repair: it keeps trying until ctx ends.
+// It learns the leaders' positions only once, because a replica that lags under load never has the newest ones.
 func (h *Hub) AwaitCurrent(ctx context.Context, partitions []uint16, since time.Time) (current bool) {
+	if !h.awaitLeaders(ctx, partitions, since) {
+		return false
+	}
+	acked := make([]uint64, len(partitions))
+	for i, id := range partitions {
+		acked[i] = h.node.Leaders.Acked.Get(id)
+	}
+	for i, id := range partitions {
+		if !h.awaitReplica(ctx, id, acked[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// awaitLeaders waits until each leader has reported its position since a time, however long its response took. It returns
+// false if ctx ends first.
+func (h *Hub) awaitLeaders(ctx context.Context, partitions []uint16, since time.Time) bool {
 	for {
-		i := slices.IndexFunc(partitions, func(id uint16) bool { return !h.isCurrent(id, since) })
-		if i < 0 && h.AwaitAcked(ctx, partitions) {
+		var renewed <-chan struct{}
+		for _, id := range partitions {
+			if !h.node.Leaders.AdvanceAcked(id, since) {
+				renewed = h.node.Leaders.KeepCurrent(id)
+			}
+		}
+		if renewed == nil {
 			return true
 		}
 		select {
-		case <-h.node.Leaders.KeepCurrent(partitions[max(i, 0)]):
+		case <-renewed:
 		case <-ctx.Done():
 			return false
 		}
 	}
+}
+
+// awaitReplica waits until the replica here has reached a position, or no longer serves readers. It returns false if ctx
+// ends first.
+func (h *Hub) awaitReplica(ctx context.Context, id uint16, position uint64) bool {
+	for p := h.node.Local(id); p != nil && !p.HasReached(position); p = h.node.Local(id) {
+		if ctx.Err() != nil {
+			return false
+		}
+		p.AwaitBriefly(ctx, position)
+	}
+	return true
 }
 
 // Recent reports whether this node had everything that was acknowledged in the reader's partitions a second ago. Only
