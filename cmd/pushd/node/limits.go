@@ -3,7 +3,6 @@ package node
 import (
 	"time"
 
-	"github.com/pushd/pushd/cmd/pushd/internal/control"
 	"github.com/pushd/pushd/cmd/pushd/internal/peercall"
 )
 
@@ -19,7 +18,6 @@ const (
 	recentLogBytes    = 128 << 10 // of the newest log lines, in memory
 	maxSocketPath     = 107       // bytes of a Unix socket's path; the kernel's
 
-	changeTimeout   = control.ChangeTimeout
 	catalogWait     = 2 * time.Second // for which a node that returns lets clients wait until it knows the catalog
 	statusTimeout   = peercall.StatusTimeout
 	censusTimeout   = 10 * time.Second  // for a Pusher query, which needs every node; a silent one is given up sooner

@@ -216,6 +216,7 @@ func (n *Node) openStore() error {
 		Self: n.dir.NodeID, Dir: n.dir.File("part"), Peers: reportedPositions{n.newBrokerPeers(), n.control}, Log: n.log, Damaged: n.control.PartitionDamaged, Answered: n.telemetry.Publish, Fatal: n.control.SegmentFailed, Now: n.clock.Now,
 		Catalog: n.catalog, Protocol: n.control.Spoken, RaiseFloor: n.control.RaiseFloor, CommitInterval: n.cfg.CommitInterval,
 		Provisional: func() bool { return n.clock.State() != clock.Known },
+		DiskDelay:   n.control.DiskDelay,
 		RewriteRate: n.cfg.TransferMiB << 20 / 2, // each byte is read and written
 	})
 	options := raftstore.Options{

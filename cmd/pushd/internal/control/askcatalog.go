@@ -25,7 +25,7 @@ func (n *Controller) Change(ctx context.Context, c protocol.ClusterChange) (chan
 	if err != nil {
 		return changed, fmt.Errorf("encode a change of the cluster: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout+n.DiskDelay())
 	defer cancel()
 	before := n.catalog.Current()
 	err = internode.Resolve(ctx, func() error {
@@ -85,7 +85,7 @@ func (n *Controller) askCatalogLeader(ctx context.Context, method uint8, req []b
 // ask is askCatalogLeader that also returns which leader responded.
 func (l catalogLog) ask(ctx context.Context, method uint8, req []byte) ([]byte, leadership, error) {
 	n := l.n
-	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout+n.DiskDelay())
 	defer cancel()
 	for began := time.Now(); ; {
 		answer, err := n.catalogLeader.answer(ctx, method, req)

@@ -25,6 +25,11 @@ type catalogLog struct{ n *Controller }
 func (l catalogLog) Applied() uint64 { return l.n.catalogGroup.Applied() }
 
 func (l catalogLog) LeaderIndex(ctx context.Context, proof catalog.Proof) (uint64, error) {
+	if proof == catalog.NoProof { // a frozen leader never responds, and the caller can ask the next one
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, statusTimeout)
+		defer cancel()
+	}
 	leader, known := l.n.catalogGroup.Leader()
 	switch {
 	case !known:

@@ -11,31 +11,24 @@ import (
 )
 
 // RequireCurrentCatalog returns nil if a request may be served from this node's catalog: see [broker.RequireCurrent].
-func (m *membership) RequireCurrentCatalog(ctx context.Context, what string) error {
+func (n *Controller) RequireCurrentCatalog(ctx context.Context, what string) error {
 	refusal := broker.RequireCurrent(ctx, false, what)
-	if refusal == nil && m.catalog.CaughtUp() {
-		m.NewestCatalog(ctx)
+	if refusal == nil && n.catalog.CaughtUp() {
+		n.NewestCatalog(ctx)
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, listPatience)
+	ctx, cancel := context.WithTimeout(ctx, listPatience+n.DiskDelay())
 	defer cancel()
-	for !m.refreshCatalog(ctx) {
+	for n.catalog.Refresh(ctx) != nil {
 		switch {
 		case broker.Pause(ctx, retryPause):
-		case m.catalog.CaughtUp():
+		case n.catalog.CaughtUp():
 			return refusal
 		default: // a half-replayed catalog is not even a stale one
 			return protocol.NoLeader.Errorf("this node has not reached the catalog's leader since it started, so its %s may be outdated; retry, or ask another node", what)
 		}
 	}
 	return nil
-}
-
-// refreshCatalog asks the catalog's leader once. The attempt is limited, because a frozen leader never responds.
-func (m *membership) refreshCatalog(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	return m.catalog.Refresh(ctx) == nil
 }
 
 // ReportedPositions derives the response to [broker.MethodPositions] from a node's report.

@@ -1,0 +1,21 @@
+package control
+
+import "time"
+
+const (
+	// electionSyncs is about how many syncs a replica needs to follow a new leader. It stores the term, its vote and the
+	// leader's first entries in turn, and each waits for the sync in progress.
+	electionSyncs = 10
+	maxDiskDelay  = 10 * time.Second // a disk that has just begun to hang looks like a slow one
+)
+
+// DiskDelay returns the time that this node's disk adds to an election. Lists and changes wait for so much longer.
+func (n *Controller) DiskDelay() time.Duration { return diskDelay(n.store.Stall().Sync) }
+
+// diskDelay is 0 for a disk that fails readiness, so that the client soon turns to another node.
+func diskDelay(sync time.Duration) time.Duration {
+	if sync > failingSync {
+		return 0
+	}
+	return min(electionSyncs*sync, maxDiskDelay)
+}
