@@ -38,7 +38,7 @@ func (f rentedFS) Space(string) (free, total int64, err error) {
 	return free, rentedBytes, nil
 }
 
-// rentedSite is a site of three storage nodes and an edge node on rented disks.
+// rentedSite is a site of storage nodes and an edge node on rented disks.
 type rentedSite struct {
 	site
 	disks []rentedDisk
@@ -50,10 +50,13 @@ func (s rentedSite) LeaveFree(i int, minimums float64) {
 	s.disks[i].free.Store(int64(minimums * rentedBytes / 10))
 }
 
-func onRentedDisks(t *testing.T, seed int, test func(rentedSite)) {
+// onRentedDisks runs a test on three storage nodes.
+func onRentedDisks(t *testing.T, seed int, test func(rentedSite)) { onRentedSite(t, seed, 3, test) }
+
+func onRentedSite(t *testing.T, seed, storage int, test func(rentedSite)) {
 	inSim(t, func(_ *testing.T, world *sim) {
 		world.chance = newChance(uint64(seed), 1)
-		s := rentedSite{site{world, 3}, make([]rentedDisk, 4)}
+		s := rentedSite{site{world, storage}, make([]rentedDisk, storage+2)} // one more node may join
 		s.wrapFS = func(i int, fs disk.FS) disk.FS { return rentedFS{delayedFS{fs, &s.disks[i].delay}, &s.disks[i]} }
 		defer func() {
 			for i := range s.disks {
@@ -74,24 +77,56 @@ func TestServiceSurvivesFaultyDisks(t *testing.T) {
 	for i, outage := range nemesis.DiskOutages(rentedSite{}) {
 		t.Run(outage.Name, func(t *testing.T) {
 			t.Parallel()
-			onRentedDisks(t, number("PUSHD_SEED", 0), func(s rentedSite) {
+			forDiskSeeds(t, 3, func(s rentedSite) {
 				outage, struck := nemesis.DiskOutages(s)[i], s.chance.IntN(s.storage)
-				stop, strike := s.startBacklogs(outage.Spared(s, struck), outage), outage.Strike
-				defer stop()
-				outage.Strike = func(c nemesis.Cluster, node, other int) func() {
-					mend := strike(c, node, other)
-					return func() {
-						mend()
-						stop() // the status warns for an hour of what a short disk has cut
-					}
-				}
-				if outage.Slows { // an election then outlasts some deadlines: see TestSlowDisksReplaceALostLeader
-					s.serveThrough(outage, struck, truthWithin)
-				} else {
-					s.serveThrough(outage, struck, truthWithin, func() { s.electEverywhere(struck) })
-				}
+				s.serveThroughDiskOutage(s.drawServers(outage, struck), outage, struck)
 			})
 		})
+	}
+}
+
+// TestASlowDiskOnlyDelaysTheRequestsAtItsNode slows each storage node in turn, so one of them is the catalog's leader.
+func TestASlowDiskOnlyDelaysTheRequestsAtItsNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays minutes of whole nodes")
+	}
+	for struck := range 3 {
+		t.Run(fmt.Sprint("node-", struck), func(t *testing.T) {
+			t.Parallel()
+			forDiskSeeds(t, 3, func(s rentedSite) {
+				outages := nemesis.DiskOutages(s)
+				slow := slices.IndexFunc(outages, func(o nemesis.Outage) bool { return o.Name == "a slow disk" })
+				s.serveThroughDiskOutage([]int{struck, s.storage}, outages[slow], struck)
+			})
+		})
+	}
+}
+
+// forDiskSeeds plays as many histories as PUSHD_DISK_SEEDS says.
+func forDiskSeeds(t *testing.T, storage int, test func(rentedSite)) {
+	first := number("PUSHD_SEED", 0)
+	for seed := first; seed < first+number("PUSHD_DISK_SEEDS", 1); seed++ {
+		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
+			t.Parallel()
+			onRentedSite(t, seed, storage, test)
+		})
+	}
+}
+
+func (s rentedSite) serveThroughDiskOutage(nodes []int, outage nemesis.Outage, struck int) {
+	stop, strike := s.startBacklogs(outage.Spared(s, struck), outage), outage.Strike
+	defer stop()
+	outage.Strike = func(c nemesis.Cluster, node, other int) func() {
+		mend := strike(c, node, other)
+		return func() {
+			mend()
+			stop() // the status warns for an hour of what a short disk has cut
+		}
+	}
+	if outage.Slows { // an election then outlasts some deadlines: see TestSlowDisksReplaceALostLeader
+		s.serveAt(nodes, outage, struck, truthWithin)
+	} else {
+		s.serveAt(nodes, outage, struck, truthWithin, func() { s.electEverywhere(struck) })
 	}
 }
 

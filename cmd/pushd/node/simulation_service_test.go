@@ -175,10 +175,21 @@ func (s *sim) startService(nodes []int, pause time.Duration) *witness.Service {
 
 // serveThrough leaves an outage in place. Once the status has told the truth, more can happen meanwhile.
 func (s site) serveThrough(outage nemesis.Outage, struck int, duration time.Duration, meanwhile ...func()) {
+	s.serveAt(s.drawServers(outage, struck), outage, struck, duration, meanwhile...)
+}
+
+// drawServers returns the nodes that an outage spares, with a random one first. Subscribers and applications use the first
+// and the last.
+func (s site) drawServers(outage nemesis.Outage, struck int) []int {
 	spared := outage.Spared(s, struck)
-	first := s.chance.IntN(len(spared) - 1) // subscribers are there and at the last node
+	first := s.chance.IntN(len(spared) - 1)
 	spared[0], spared[first] = spared[first], spared[0]
-	service := s.startService(spared, 2*time.Second)
+	return spared
+}
+
+// serveAt is serveThrough with clients at the given nodes.
+func (s site) serveAt(nodes []int, outage nemesis.Outage, struck int, duration time.Duration, meanwhile ...func()) {
+	service := s.startService(nodes, 2*time.Second)
 	defer service.Stop()
 	service.WantProgress()
 	s.wrong(service.CheckCalm())
