@@ -161,6 +161,14 @@ func TestAPullWithoutALeaderIsAnErrorAndDrainIgnoresLeases(t *testing.T) {
 	})
 }
 
+func TestAPullOutlastsTheReplacementOfALeaderWithAHungDisk(t *testing.T) {
+	testWorkers(t, 1, protocol.ConsumerSpec{}, func(t *testing.T, w *workers) {
+		w.publishMany("a", 1)
+		time.AfterFunc(4500*time.Millisecond, w.Drain(t.Context(), 0))
+		w.wantPull("a/1#1")
+	})
+}
+
 func TestAPullFindsItsTypeBehindManyOthers(t *testing.T) {
 	testWorkers(t, 1, protocol.ConsumerSpec{Types: []string{"wanted"}}, func(t *testing.T, w *workers) {
 		w.publishMany("a", 5000)

@@ -10,7 +10,8 @@ const (
 )
 
 const (
-	pullPatience   = 3 * time.Second // for a partition without a leader
+	pullPatience   = 5 * time.Second // for a partition without a leader; replacing one whose disk hangs takes about 4 s
+	searchPatience = 3 * time.Second // for leaders that respond, but have not yet found an event
 	settlePatience = 10 * time.Second
 	callTimeout    = 2 * time.Second
 	takeTimeout    = 5 * time.Second        // as long as a leader waits for its log entry

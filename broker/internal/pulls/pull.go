@@ -94,7 +94,7 @@ func (p *pull) run(ctx context.Context, wait time.Duration) error {
 		if p.err = nil; len(offers) > 0 && ctx.Err() == nil {
 			p.take(offers)
 		}
-		switch over, late := time.Since(began) >= wait, time.Since(began) >= max(wait, pullPatience); {
+		switch over, late := time.Since(began) >= wait, time.Since(began) >= max(wait, searchPatience); {
 		case p.count > 0 || len(p.gaps) > 0, over && len(offers)+len(p.unseen) == 0, late && led && p.err == nil:
 			return nil
 		case protocol.CodeOf(p.err) == protocol.DiskFull:
