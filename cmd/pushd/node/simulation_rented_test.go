@@ -197,7 +197,7 @@ func (s rentedSite) electEverywhere(spared int) {
 	var transfers sync.WaitGroup
 	for i := range s.storage {
 		for _, g := range s.groupsOf(i) {
-			if to := candidates[0]; g.IsLeader() {
+			if to := candidates[0]; g.IsLeader() && !g.LooksDead() { // on a hung disk, it may not know of its successor
 				if to == i {
 					to = candidates[1]
 				}
