@@ -61,8 +61,12 @@ func (s *splitter) lead(ctx context.Context, p uint16, r *replica, parent broker
 	if !isSettled(r, voters) {
 		return
 	}
-	resume := s.n.host.PauseDeliveries(ctx, p)
-	err := s.attempt(ctx, parent, current.Routing(), seedOrder{Parent: p, Voters: voters})
+	order, resume := seedOrder{Parent: p, Voters: voters}, func() {}
+	err := s.prepare(ctx, parent, &order)
+	if err == nil {
+		resume = s.n.host.PauseDeliveries(ctx, p)
+		err = s.attempt(ctx, parent, current.Routing(), order)
+	}
 	if s.settle(ctx, parent, current); err == nil {
 		s.backoff = 0
 		return // webhooks restart from their divided progress: see [Controller.Leading]
@@ -101,16 +105,20 @@ func isSettled(r *replica, nodes []string) bool {
 	return len(votes) == len(nodes) && !slices.ContainsFunc(nodes, func(id string) bool { return !votes[id] || id != r.self && !caughtUp(r.Group, id) })
 }
 
-// attempt runs one split up to its commit. After an error the parent may be frozen.
-func (s *splitter) attempt(ctx context.Context, parent broker.Splitter, routing catalog.Routing, order seedOrder) (err error) {
-	syncing, cancel := context.WithTimeout(ctx, syncTimeout)
+// prepare has the replicas do most of their work for a split. Publishes and deliveries continue, because one replica's
+// disk may hang.
+func (s *splitter) prepare(ctx context.Context, parent broker.Splitter, order *seedOrder) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	if order.Prepared, err = parent.Prepare(syncing); err != nil {
+	order.Prepared, err = parent.Prepare(ctx)
+	if err != nil {
 		return err
 	}
-	if err := s.send(syncing, order); err != nil {
-		return err
-	}
+	return s.send(ctx, *order)
+}
+
+// attempt runs a prepared split up to its commit. After an error the parent may be frozen.
+func (s *splitter) attempt(ctx context.Context, parent broker.Splitter, routing catalog.Routing, order seedOrder) (err error) {
 	began := time.Now()
 	s.freeze = max(s.freeze, minFreeze)
 	frozen, cancel := context.WithTimeout(ctx, s.freeze)
