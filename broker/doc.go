@@ -17,6 +17,7 @@
 //	publish.go            Submit checks events and places them in partitions
 //	publish_queue.go      batches of this node go to the partition's leader
 //	publish_batcher.go    the leader makes one log entry of what all nodes send
+//	publish_series.go     the leader itself appends events directly after an offset
 //	partition.go          every replica applies the entry, and wakes its subscribers
 //
 // # Packages below

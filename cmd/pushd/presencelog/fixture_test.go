@@ -19,9 +19,10 @@ type partition struct {
 	broker     *broker.Broker
 	commitTime time.Duration
 
-	mu        sync.Mutex // guards what follows, and orders the entries
+	mu        sync.Mutex // guards what follows
 	entries   uint64
 	lastEntry []byte
+	earlier   chan struct{} // closed once the last entry is applied
 }
 
 func newPartition(t testing.TB, commitTime time.Duration) *partition {
@@ -37,13 +38,30 @@ func loggedRoom() *catalog.Catalog {
 	return &catalog.Catalog{Partitions: [][]string{{"self"}}, Policies: []protocol.Policy{{Pattern: "room", Presence: "log"}}}
 }
 
-func (p *partition) Propose(_ context.Context, entry []byte) (any, error) {
-	time.Sleep(p.commitTime)
+// Propose applies the entries in order, also those whose proposers have stopped waiting.
+func (p *partition) Propose(ctx context.Context, entry []byte) (any, error) {
+	applied := make(chan any, 1)
+	done := make(chan struct{})
 	p.mu.Lock()
-	defer p.mu.Unlock()
+	earlier, due := p.earlier, time.Now().Add(p.commitTime)
 	p.entries++
-	p.lastEntry = entry
-	return p.broker.Partition(0).Apply(p.entries, entry), nil
+	index := p.entries
+	p.lastEntry, p.earlier = entry, done
+	p.mu.Unlock()
+	go func() {
+		defer close(done)
+		time.Sleep(time.Until(due))
+		if earlier != nil {
+			<-earlier
+		}
+		applied <- p.broker.Partition(0).Apply(index, entry)
+	}()
+	select {
+	case result := <-applied:
+		return result, nil
+	case <-ctx.Done():
+		return nil, broker.ErrOutcomeUnknown
+	}
 }
 
 func (*partition) Leader() (string, bool)            { return "self", true }

@@ -28,8 +28,8 @@ type entry struct {
 	Count  int              `json:"count"` // behind this event
 }
 
-// record keeps one topic's record up to date. Each event names the offset that
-// it must follow, so that of two leaders at most one can store it.
+// record keeps one topic's record up to date. It stores events only directly after
+// the offset that it has read, so that of two leaders at most one can store them.
 type record struct {
 	of     *Recorder
 	topic  string
@@ -37,7 +37,6 @@ type record struct {
 	summed bool                // see [Scheme.Record]
 	seen   map[string]struct{} // who was there since this began
 	sure   bool                // that all who are anywhere were, when it last looked
-	chains chains
 
 	// The state that the record describes, up to the offset last.
 	last     uint64
@@ -89,7 +88,7 @@ func (r *record) update(ctx context.Context, there []protocol.Member, listed, al
 
 // load reads the existing record.
 func (r *record) load(ctx context.Context) error {
-	*r = record{of: r.of, topic: r.topic, name: r.name, summed: r.summed, seen: r.seen, chains: r.chains, members: map[string]protocol.Member{}, gone: map[string]struct{}{}}
+	*r = record{of: r.of, topic: r.topic, name: r.name, summed: r.summed, seen: r.seen, members: map[string]protocol.Member{}, gone: map[string]struct{}{}}
 	info, err := r.of.Broker.Topic(ctx, r.name)
 	if errors.Is(err, &protocol.Error{Code: protocol.NoSuchTopic}) {
 		return nil
@@ -191,11 +190,11 @@ func (r *record) take(e *protocol.Event) {
 
 // lacking returns the missing events, at most one batch. A missing member
 // counts as departed only if the list is complete for it.
-func (r *record) lacking(there []protocol.Member, listed, all bool) (out []protocol.Publish) {
+func (r *record) lacking(there []protocol.Member, listed, all bool) (out []protocol.Event) {
 	count := len(r.members)
 	add := func(kind string, m *protocol.Member) {
 		if len(out) < protocol.MaxBatchEvents {
-			out = append(out, r.event(kind, m, count, r.last+uint64(len(out))))
+			out = append(out, r.event(kind, m, count))
 		}
 	}
 	if len(there) > 0 && !r.occupied {
@@ -241,13 +240,20 @@ func sumOf(members []protocol.Member) (sum int) {
 	return sum
 }
 
-func (r *record) event(kind string, m *protocol.Member, count int, follows uint64) protocol.Publish {
+func (r *record) event(kind string, m *protocol.Member, count int) protocol.Event {
 	data, err := json.Marshal(entry{r.topic, m, count})
 	if err != nil {
 		panic(fmt.Sprintf("presencelog: encoding an entry of %s: %v", r.name, err))
 	}
-	return protocol.Publish{
-		Event:   protocol.Event{Topic: r.name, Type: kind, ContentType: "application/json", Data: data},
-		IfMatch: &follows,
+	return protocol.Event{Topic: r.name, Type: kind, ContentType: "application/json", Data: data}
+}
+
+// store appends some events, from the first on, and applies those that were stored.
+func (r *record) store(ctx context.Context, events []protocol.Event) error {
+	stored, err := broker.AppendAsLeader(ctx, r.of.Broker, r.last, events)
+	for _, e := range events[:stored] {
+		e.Offset = r.last + 1
+		r.take(&e)
 	}
+	return err
 }

@@ -21,28 +21,19 @@ func TestALargeRoomTakesFewLogEntries(t *testing.T) {
 	})
 }
 
-// A partition remembers a limited number of producers, which applications need.
-func TestOnlyBurstsTakeAProducerAndARecordTakesOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newPartition(t, 0)
-		r := p.newWriter()
-		producerFor := func(members int) string {
-			p.check(r.load(t.Context()))
-			p.check(r.update(t.Context(), crowd(members), true, true))
+// More entries would delay the record, so that it misses short visits. A producer would evict one of the applications'.
+func TestTheChangesOfOneLookTakeOneEntryAndNoProducer(t *testing.T) {
+	for _, members := range []int{1, 10, 100} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPartition(t, 0)
+			p.check(p.newWriter().update(t.Context(), crowd(members), true, true))
 			c, err := command.Decode(p.lastEntry, nil)
 			p.check(err)
-			if producer := c.Proposals[0].Producer; producer != nil {
-				return producer.ID
+			if len(c.Proposals) != 1+members || c.Proposals[0].Producer != nil {
+				t.Errorf("%d members: got an entry of %d events with the producer %v, want all and none", members, len(c.Proposals), c.Proposals[0].Producer)
 			}
-			return ""
-		}
-		if got := producerFor(2); got != "" {
-			t.Errorf("two joins: got the producer %q, want none", got)
-		}
-		if first, second := producerFor(100), producerFor(200); first == "" || second != first {
-			t.Errorf("two bursts: got the producers %q and %q, want one", first, second)
-		}
-	})
+		})
+	}
 }
 
 // BenchmarkRecord measures the joins and leaves of a room whose members come and go together.

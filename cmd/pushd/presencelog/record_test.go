@@ -27,15 +27,12 @@ func emptyRecord() *record {
 func (r *record) stores(t *testing.T, listed, all bool, there ...protocol.Member) string {
 	t.Helper()
 	var out []string
-	for _, p := range r.lacking(there, listed, all) {
-		if *p.IfMatch != r.last {
-			t.Errorf("%s: got an event after offset %d, want after %d", p.Event.Type, *p.IfMatch, r.last)
-		}
-		p.Event.Offset = r.last + 1
-		r.take(&p.Event)
-		_, id, _ := strings.Cut(string(p.Event.Data), `"id":"`)
+	for _, e := range r.lacking(there, listed, all) {
+		e.Offset = r.last + 1
+		r.take(&e)
+		_, id, _ := strings.Cut(string(e.Data), `"id":"`)
 		id, _, _ = strings.Cut(id, `"`)
-		out = append(out, strings.TrimSuffix(p.Event.Type+":"+id, ":"))
+		out = append(out, strings.TrimSuffix(e.Type+":"+id, ":"))
 	}
 	return strings.Join(out, " ")
 }

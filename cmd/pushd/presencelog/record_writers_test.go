@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -87,7 +88,7 @@ func checkHistory(events []protocol.Event) error {
 
 // The other writer's events end where a later event of the stale writer is to follow.
 func TestAStaleWriterStoresNothing(t *testing.T) {
-	for _, members := range []int{2, minChain - 2, minChain - 1, minChain, protocol.MaxBatchEvents + 1} {
+	for _, members := range []int{2, 30, protocol.MaxBatchEvents + 1} {
 		t.Run(fmt.Sprint(members, " members"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p, there := newPartition(t, 0), crowd(members)
@@ -107,4 +108,24 @@ func TestAStaleWriterStoresNothing(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnAttemptThatOutlastsEveryTimeoutIsNotStoredTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPartition(t, 15*time.Second)
+		r := p.newWriter()
+		for members := range 20 {
+			ctx, cancel := context.WithTimeout(t.Context(), storeTimeout)
+			there := crowd(1 + members)
+			slices.Reverse(there)
+			_ = r.update(ctx, there, true, true) // each times out, or is refused
+			cancel()
+			time.Sleep(time.Second)
+			p.check(r.load(t.Context()))
+		}
+		time.Sleep(time.Minute)
+		p.commitTime = 0
+		p.check(p.newWriter().update(t.Context(), nil, true, true))
+		p.check(checkHistory(p.events()))
+	})
 }

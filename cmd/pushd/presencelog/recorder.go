@@ -4,8 +4,7 @@
 // watch.
 //
 //	recorder   which topics this node records
-//	record     one topic's record, and what it lacks
-//	store      how that is stored, so that a stale writer stores nothing
+//	record     one topic's record: what it lacks, and how that is stored
 //	schedule   when a record is updated
 package presencelog
 
@@ -37,7 +36,6 @@ const (
 	recordTopics  = 1000            // that one call tells of
 	recordWorkers = 256             // concurrent updates of records
 	manyTopics    = 10_000          // with more, they are scanned only after a join, and every recordRounds
-	minChain      = 16              // events from which they share a log entry; see [record.store]
 
 	storeTimeout = 5 * time.Second       // for what a topic's record lacks
 	retryPause   = 50 * time.Millisecond // after an error
