@@ -35,7 +35,18 @@ func (n *Net) Deafen(h *Host) {
 	}
 }
 
-// Heal undoes every cut.
+// Throttle limits what a host sends to the others, as this command does:
+//
+//	tc qdisc add dev peers root tbf rate RATE burst 16k latency 100ms
+func (n *Net) Throttle(h *Host, bitsPerSecond int) {
+	n.t.Helper()
+	const burstBytes = 16 << 10
+	bytesPerSecond := bitsPerSecond / 8
+	n.must(h.in(func() error { return addTokenBucket(h.end, bytesPerSecond, burstBytes, burstBytes+bytesPerSecond/10) }))
+	n.throttled = append(n.throttled, h)
+}
+
+// Heal undoes every cut and every limit.
 func (n *Net) Heal() {
 	n.t.Helper()
 	for _, h := range n.hosts {
@@ -45,4 +56,8 @@ func (n *Net) Heal() {
 		n.must(pair[0].in(func() error { return setNeighbour(pair[0].end, pair[1].Peer, false) }))
 	}
 	clear(n.lost)
+	for _, h := range n.throttled {
+		n.must(h.in(func() error { return removeTokenBucket(h.end) }))
+	}
+	n.throttled = nil
 }

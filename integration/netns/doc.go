@@ -10,8 +10,8 @@
 //	10.78.0.1  .2  .3            10.77.0.1  .2   .3
 //	  └────┴────┴── the nodes' namespaces ──┴─────┘
 //
-// Nodes talk to one another over the switch of peers, which a test cuts and
-// heals. Clients, and webhooks' receivers, use the other one, which is always up:
+// Nodes talk to one another over the switch of peers, which a test cuts,
+// throttles and heals. Clients, and webhooks' receivers, use the other one, which is always up:
 // so a test sees what a node says that no other node can reach.
 //
 // A test that calls [Inside] runs itself again, as a process of its own in a new

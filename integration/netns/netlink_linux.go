@@ -114,3 +114,34 @@ func setNeighbour(index int, to netip.Addr, lost bool) error {
 	return request("lose "+to.String(), unix.RTM_NEWNEIGH, unix.NLM_F_CREATE|unix.NLM_F_REPLACE,
 		append(message, attribute(unix.NDA_LLADDR, nobody)...))
 }
+
+// rootQueue is a tcmsg that names the queue of all that an interface sends.
+func rootQueue(index int) []byte {
+	const root = 0xffffffff // TC_H_ROOT
+	b := make([]byte, 20)
+	binary.NativeEndian.PutUint32(b[4:], uint32(index))
+	binary.NativeEndian.PutUint32(b[12:], root)
+	return b
+}
+
+// addTokenBucket limits what an interface sends, as tc-tbf(8) does. Packets that find the queue full are dropped.
+func addTokenBucket(index, bytesPerSecond, burstBytes, queueBytes int) error {
+	const (
+		attributeKind       = 1 // TCA_KIND
+		attributeOptions    = 2 // TCA_OPTIONS
+		attributeParameters = 1 // TCA_TBF_PARMS
+		attributeBurst      = 6 // TCA_TBF_BURST
+		ethernet            = 1 // TC_LINKLAYER_ETHERNET
+	)
+	parameters := make([]byte, 36) // a tc_tbf_qopt
+	parameters[1] = ethernet
+	binary.NativeEndian.PutUint32(parameters[8:], uint32(bytesPerSecond))
+	binary.NativeEndian.PutUint32(parameters[24:], uint32(queueBytes))
+	return request("throttle a link", unix.RTM_NEWQDISC, create, slices.Concat(rootQueue(index),
+		attribute(attributeKind, text("tbf")),
+		attribute(attributeOptions, attribute(attributeParameters, parameters), attribute(attributeBurst, number(burstBytes)))))
+}
+
+func removeTokenBucket(index int) error {
+	return request("lift the limit of a link", unix.RTM_DELQDISC, 0, rootQueue(index))
+}

@@ -28,6 +28,7 @@ type Net struct {
 	peers, clients int      // the switches
 	hosts          []*Host
 	lost           map[[2]*Host]bool // cut one way: from, to
+	throttled      []*Host
 }
 
 // Host is a namespace for one node.
