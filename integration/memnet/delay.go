@@ -104,9 +104,9 @@ func (c *conn) Read(p []byte) (int, error) {
 	empty := len(c.in.pending) == 0 && c.in.failed == nil
 	c.in.mu.Unlock()
 	if empty {
-		n, err := c.Conn.Read(p)
+		n, err := c.Conn.Read(p[:c.network.readLimit(c.remote, len(p))])
 		held, _ := c.network.held(c.remote, c.local)
-		delay := c.network.streamDelay(c.remote, c.local)
+		delay := c.network.streamDelay(c.remote, c.local) + c.network.transmit(c.remote, c.local, n)
 		if !held && delay == 0 || n == 0 && err != io.EOF {
 			return n, err
 		}

@@ -8,6 +8,7 @@
 // break. [Network.CutOneWay] loses what one side sends only, and [Network.Heal]
 // ends all cuts. [Network.Pause] holds what a host sends and is sent.
 // [Network.Degrade] loses packets of a host, and delays the others.
+// [Network.Throttle] limits the rate at which a host sends.
 // [Network.BlockStreams] and [Network.BlockPackets] close one port, as a firewall does.
 //
 // Packets to an address where nobody listens, or whose reader is behind, are

@@ -18,10 +18,11 @@ type Network struct {
 	listeners  map[string]*listener
 	cuts       map[[2]string]bool // from one host to another
 	noStreams  map[route]bool
-	noPackets  map[string]bool    // addresses
-	paused     map[string]bool    // hosts
-	poor       map[string]quality // hosts whose network is bad
-	latency    time.Duration      // of new connections, in each direction
+	noPackets  map[string]bool      // addresses
+	paused     map[string]bool      // hosts
+	poor       map[string]quality   // hosts whose network is bad
+	throttles  map[string]*throttle // by host
+	latency    time.Duration        // of new connections, in each direction
 	chance     *rand.Rand
 	late       []latePacket       // in order
 	moved      chan struct{}      // closed and renewed when something may come through again
@@ -31,7 +32,7 @@ type Network struct {
 // New makes a network without hosts: they come with their first listener.
 func New() *Network {
 	return &Network{
-		transports: map[string]*Transport{}, listeners: map[string]*listener{}, noStreams: map[route]bool{}, noPackets: map[string]bool{},
+		transports: map[string]*Transport{}, listeners: map[string]*listener{}, noStreams: map[route]bool{}, noPackets: map[string]bool{}, throttles: map[string]*throttle{},
 		cuts: map[[2]string]bool{}, paused: map[string]bool{}, poor: map[string]quality{}, chance: rand.New(rand.NewPCG(1, 1)), moved: make(chan struct{}), conns: map[*conn]struct{}{},
 	}
 }
@@ -56,12 +57,13 @@ func (n *Network) Cut(one, other []string) {
 	}
 }
 
-// Heal ends all cuts and blocks, and what [Network.Degrade] has done.
+// Heal ends all cuts and blocks, and what [Network.Degrade] and [Network.Throttle] have done.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cuts)
 	clear(n.poor)
+	clear(n.throttles)
 	clear(n.noStreams)
 	clear(n.noPackets)
 	n.release()
