@@ -32,6 +32,7 @@
 //	quarantine      rebuilds replicas with damaged data    survivor     lets one replica continue alone, offline
 //	probe           finds out that a leader is dead        campaign     which replica stands for election, and when
 //	handover        moves the leadership to another voter  purge        erases and shrinks the log
+//	aside           gives up the leadership without a transfer
 //
 // hashicorp/raft makes the decisions. This package stores its data and sends its messages. Its stores never return an
 // error to hashicorp/raft, which would panic or go on without the disk: they block until the node has stopped.

@@ -41,6 +41,7 @@ type Group struct {
 
 	storesVote    atomic.Bool               // or a term: see [Group.isStalled]
 	keepsUntil    atomic.Pointer[time.Time] // see [Group.KeepLeading]
+	asideUntil    atomic.Pointer[time.Time] // see [Group.StandAside]
 	electionTimer electionTimer
 }
 

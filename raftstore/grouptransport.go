@@ -175,10 +175,14 @@ func (p *groupTransport) RequestVote(id raft.ServerID, _ raft.ServerAddress, q *
 	})
 }
 
+// RequestPreVote asks a voter whether it would vote. A replica that stands aside asks too, since that tells its followers that
+// it no longer leads, but it accepts no promise.
 func (p *groupTransport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
-	return p.small(id, a, func(dst []byte, to route, request uint64) []byte {
+	err := p.small(id, a, func(dst []byte, to route, request uint64) []byte {
 		return appendNumbers(dst, framePreVote, to, request, 0, q.Term, q.LastLogIndex, q.LastLogTerm)
 	})
+	a.Granted = a.Granted && !p.replica.standsAside()
+	return err
 }
 
 func (p *groupTransport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
@@ -274,6 +278,8 @@ func (p *groupTransport) takeOver(in inbound, q *raft.TimeoutNowRequest) {
 	switch leader, known := p.replica.Leader(); {
 	case known && leader != sender:
 		err = fmt.Errorf("group %d has another leader", p.group)
+	case p.replica.standsAside():
+		err = errStandsAside
 	case !reachesMost:
 		err = errNoMajority
 	default:
@@ -392,8 +398,11 @@ func (p *groupTransport) answer(in inbound, r raft.RPCResponse) {
 	send()
 }
 
-// inject makes this replica stand for election, by a request to hashicorp/raft.
+// inject makes this replica stand for election, by a request to hashicorp/raft, unless it stands aside.
 func (p *groupTransport) inject() {
+	if p.replica.standsAside() {
+		return
+	}
 	p.deliver(raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header(p.id())}, RespChan: make(chan raft.RPCResponse, 1)})
 }
 

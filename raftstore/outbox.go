@@ -127,3 +127,21 @@ func (o *outbox) fail(err error) {
 		_ = o.conn.Close()
 	}
 }
+
+// abort is fail, and also discards what the socket has not delivered.
+func (o *outbox) abort(err error) {
+	socket := bare(o.conn)
+	if tcp, ok := socket.(interface{ SetLinger(seconds int) error }); ok {
+		_ = tcp.SetLinger(0)
+	}
+	_ = socket.Close() // first, since TLS would wait to send its alert
+	o.fail(err)
+}
+
+// bare returns the connection below TLS and other wrappers.
+func bare(conn net.Conn) net.Conn {
+	if outer, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		return bare(outer.NetConn())
+	}
+	return conn
+}

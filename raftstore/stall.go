@@ -20,11 +20,15 @@ func (s *Store) Stall() wal.Stall { return s.wal.Stall() }
 // stops its heartbeats then, so that the followers elect.
 func (g *Group) KeepLeading(d time.Duration) { g.keepsUntil.Store(new(time.Now().Add(d))) }
 
-// LooksDead reports whether this replica withholds its heartbeats for its disk, if it leads. It may never learn of its successor.
+// LooksDead reports whether this replica withholds its heartbeats, if it leads: for its disk, or because it stands aside. It
+// may never learn of its successor.
 func (g *Group) LooksDead() bool { return g.mayLead() != nil }
 
 // mayLead returns an error if this replica has to look dead to its followers.
 func (g *Group) mayLead() error {
+	if g.standsAside() {
+		return errStandsAside
+	}
 	err := g.store.wal.Healthy()
 	if err == nil {
 		return nil
