@@ -74,6 +74,7 @@ type Controller struct {
 	groups        groups
 	disks         *peerDisks
 	stalls        *stallWatch
+	throttle      *throttleWatch
 	reach         *reach
 
 	transferred  pacer                // hand-overs to preferred leaders
@@ -96,7 +97,7 @@ func New(o Options) *Controller {
 	}
 	n.time = &timekeeper{n: n, usable: make(chan struct{})}
 	n.disks, n.reach = newPeerDisks(n), &reach{n: n, complaints: make(chan struct{}, 1)}
-	n.stalls = &stallWatch{n: n}
+	n.stalls, n.throttle = &stallWatch{n: n}, &throttleWatch{n: n}
 	n.catalog = catalog.NewView(n.catalogState, catalogLog{n})
 	return n
 }
@@ -132,6 +133,7 @@ func (n *Controller) Run(ctx context.Context) {
 	n.wg.Go(func() { n.watchSilence(ctx) })
 	n.wg.Go(func() { n.reach.run(ctx) })
 	n.wg.Go(func() { n.stalls.run(ctx) })
+	n.wg.Go(func() { n.throttle.run(ctx) })
 	n.wg.Go(func() { n.watchElections(ctx) })
 	n.wg.Go(func() { catalogLog{n}.keepPlacement(ctx) })
 	select {

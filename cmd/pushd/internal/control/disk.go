@@ -87,11 +87,11 @@ func (n *Controller) leaveFullDisk(ctx context.Context, g *raftstore.Group, succ
 	return id != ""
 }
 
-// canStore asks another node whether its disk has room for new events, and keeps up with them. A slow disk is still better
-// than a full one.
+// canStore asks another node whether its disk has room for new events, and keeps up with them. A slow disk or link is still
+// better than a full disk.
 func (n *Controller) canStore(ctx context.Context, id string) bool {
 	theirs, ok := n.reportOf(ctx, id)
-	return ok && !theirs.NoRoom && (theirs.StalledFor == 0 || n.store.Writable() != nil)
+	return ok && !theirs.NoRoom && (!theirs.isSlow() || n.store.Writable() != nil)
 }
 
 // doubtReplicas has catchUp compare the replicas here with their leaders again while the disk is full or stalled: they

@@ -20,7 +20,7 @@ const (
 	diskStale       = 5 * time.Second        // after which a node's free space is unknown
 	diskLost        = 5 * time.Minute        // after which a quorum must do without a node that is down
 
-	// onlyDisk is a request for a report with nothing but the state of the disk. Nodes up to 0.7.0 return a whole one.
+	// onlyDisk is a request for a report with nothing but the state of the disk and the link. Nodes up to 0.7.0 return a whole one.
 	onlyDisk = "disk"
 )
 

@@ -23,6 +23,7 @@
 //	split spread layout    more partitions, and the moves that follow
 //	drain silence          leadership transfers; leaders that hang
 //	disk stall             full disks; hung and slow ones
+//	reach throttle         closed ports; throttled links
 //	time                   the cluster's time
 //	verdict                the cluster's health
 //	status ready metrics   what the node reports

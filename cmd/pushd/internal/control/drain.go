@@ -75,17 +75,20 @@ func (n *Controller) Draining(peer cluster.Node) bool {
 }
 
 // HandAllOver hands over all partitions that this node leads, so that
-// publishing continues without an election. The voter with the most entries takes over, unless some voter's disk is stalled.
+// publishing continues without an election. The voter with the most entries takes over, unless some voter's disk or link is slow.
 func (n *Controller) HandAllOver(ctx context.Context) {
 	led := n.led()
 	if len(led) == 0 {
 		return
 	}
-	stalls := n.stalls.askPeers(ctx)
+	slow := map[string]bool{}
+	for _, r := range decodeReports(report{}, n.peers.Ask(ctx, askTimeout, n.livingStorage(), methodReport, []byte(onlyDisk))) {
+		slow[r.Node] = r.isSlow()
+	}
 	var wg sync.WaitGroup
 	for _, g := range led {
 		wg.Go(func() {
-			if slices.ContainsFunc(votersOf(g), func(id string) bool { return stalls[id].For > 0 }) {
+			if slices.ContainsFunc(votersOf(g), func(id string) bool { return slow[id] }) {
 				n.resign(ctx, wantedReplicas{group: g, fit: n.fitToLead(ctx, g), transfer: n.transfer(g)}, votersOf(g))
 			} else {
 				n.change(ctx, g, "hand over", "", n.transfer(g))

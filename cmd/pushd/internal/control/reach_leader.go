@@ -74,3 +74,10 @@ func votersOf(g *raftstore.Group) (ids []string) {
 	}
 	return ids
 }
+
+// isQuorum reports whether a condition holds for most of a group's voters.
+func isQuorum(g *raftstore.Group, holds func(id string) bool) bool {
+	voters := votersOf(g)
+	failing := slices.DeleteFunc(slices.Clone(voters), holds)
+	return 2*len(failing) < len(voters)
+}

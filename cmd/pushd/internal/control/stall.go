@@ -148,9 +148,7 @@ func (w *stallWatch) of(id string) wal.Stall {
 
 // hasQuorum reports whether most of a group's voters are up and have a disk that passes a test.
 func (w *stallWatch) hasQuorum(g *raftstore.Group, passes func(wal.Stall) bool) bool {
-	voters := votersOf(g)
-	passed := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return !w.n.reachable(id) || !passes(w.of(id)) })
-	return 2*len(passed) > len(voters)
+	return isQuorum(g, func(id string) bool { return w.n.reachable(id) && passes(w.of(id)) })
 }
 
 // hasFasterQuorum reports whether a group would do better without this node's disk.

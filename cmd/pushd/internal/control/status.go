@@ -34,6 +34,9 @@ type report struct {
 	Sync       time.Duration `json:"sync,omitempty"` // see [wal.Stall]
 	StalledFor time.Duration `json:"stalled_for,omitempty"`
 
+	Throttled bool `json:"throttled,omitempty"` // see throttleWatch
+	FastLink  bool `json:"fast_link,omitempty"` // see Controller.linkReport
+
 	Settings []string `json:"settings,omitempty"` // see Description.Warnings
 	Sources  string   `json:"sources,omitempty"`  // see Description.Sources
 
@@ -50,6 +53,9 @@ type report struct {
 }
 
 func (r *report) stall() wal.Stall { return wal.Stall{Sync: r.Sync, For: r.StalledFor} }
+
+// isSlow reports whether a node should not be handed a leadership, because of its disk or its link.
+func (r *report) isSlow() bool { return r.StalledFor > 0 || r.Throttled }
 
 type groupReport struct {
 	Group    uint16          `json:"group"`
@@ -74,22 +80,28 @@ type replicaReport struct {
 }
 
 // serveReport returns this node's report, or the part of it that the request names.
-func (n *Controller) serveReport(_ context.Context, _ string, req []byte) ([]byte, error) {
+func (n *Controller) serveReport(ctx context.Context, _ string, req []byte) ([]byte, error) {
 	if string(req) == onlyDisk {
-		return json.Marshal(n.diskReport())
+		return json.Marshal(n.briefReport())
+	}
+	if to, ok := strings.CutPrefix(string(req), linkTo); ok {
+		return json.Marshal(n.linkReport(ctx, to))
 	}
 	return json.Marshal(n.report())
 }
 
-// diskReport is the part of the report that is about the disk.
-func (n *Controller) diskReport() report {
+// briefReport is the part of the report that says whether this node should lead.
+func (n *Controller) briefReport() report {
 	disk, stall := n.store.Stats(), n.store.Stall()
-	return report{Node: n.dir.NodeID, Free: disk.Free, MinFree: disk.MinFree, NoRoom: n.store.Writable() != nil, Sync: stall.Sync, StalledFor: stall.For}
+	return report{
+		Node: n.dir.NodeID, Free: disk.Free, MinFree: disk.MinFree, NoRoom: n.store.Writable() != nil,
+		Sync: stall.Sync, StalledFor: stall.For, Throttled: n.throttle.throttled.Load(),
+	}
 }
 
 // report describes this node's open groups.
 func (n *Controller) report() report {
-	r, own := n.diskReport(), n.host.Describe()
+	r, own := n.briefReport(), n.host.Describe()
 	r.Keys, r.Settings, r.Sources, r.WebPushKey = own.Keys, own.Warnings, own.Sources, own.WebPushKey
 	r.Foreign = reportForeign(n.gossip)
 	r.LogsPolicies = broker.RetentionOf(n.broker).Logged()
@@ -133,6 +145,7 @@ func (n *Controller) status(ctx context.Context) protocol.ClusterStatus {
 	s.Problems = <-clocks
 	notePaths(&s, reports)
 	noteStalls(&s, reports, n.nodeName)
+	noteThrottled(&s, reports, n.nodeName)
 	adviseLogTime(&s, reports)
 	adviseSources(&s, reports, n.nodeName)
 	adviseWebPushKeys(&s, reports, n.nodeName)

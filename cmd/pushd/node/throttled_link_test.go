@@ -1,0 +1,218 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	throttledRate = 64 << 10 // bytes per second
+	throttledText = "has a throttled link"
+)
+
+// onThrottledLinks runs a test on three storage nodes that lead one partition each, and an edge node.
+func onThrottledLinks(t *testing.T, test func(s rentedSite)) {
+	inSim(t, func(_ *testing.T, world *sim) {
+		s := rentedSite{site: site{world, simFounders}}
+		s.edges, s.partitions = true, simFounders
+		s.found()
+		s.start(simFounders)
+		s.within(time.Minute, "evenly spread leaders", func() bool { return s.whole() && s.evenlyLed() })
+		test(s)
+	})
+}
+
+func (s rentedSite) evenlyLed() bool {
+	return !slices.ContainsFunc([]int{0, 1, 2}, func(i int) bool { return len(s.node(i).control.Leading()) != 1 })
+}
+
+// topicLedBy returns a topic of a partition that a node leads.
+func (s rentedSite) topicLedBy(i int) string {
+	return s.topicOf(slices.Min(slices.Collect(maps.Keys(s.node(i).control.Leading()))))
+}
+
+// flood publishes at the edge node, to each topic more than a throttled link carries to two followers. stop returns after how
+// long the last publish that failed was sent.
+func (s rentedSite) flood(topics ...string) (stop func() time.Duration) {
+	ctx, cancel := context.WithCancel(s.Context())
+	began, edge := time.Now(), s.node(simFounders)
+	var mu sync.Mutex // guards lastFailure
+	var lastFailure time.Duration
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for n := 0; ctx.Err() == nil; n++ {
+			for _, topic := range topics {
+				wg.Go(func() {
+					sent, event := time.Since(began), newEvent(topic, fmt.Sprint(began.UnixNano(), "-", n))
+					event.Event.Data = make([]byte, throttledRate/4)
+					if _, err := edge.broker.Publish(s.Context(), &event); err != nil {
+						mu.Lock()
+						defer mu.Unlock()
+						lastFailure = max(lastFailure, sent)
+					}
+				})
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+	})
+	return sync.OnceValue(func() time.Duration {
+		cancel()
+		wg.Wait()
+		return lastFailure
+	})
+}
+
+// wantNoVerdictFor checks for a while that no node takes its link for throttled.
+func (s rentedSite) wantNoVerdictFor(d time.Duration) {
+	s.Helper()
+	for began := time.Now(); time.Since(began) < d; time.Sleep(time.Second) {
+		for _, i := range s.up() {
+			if s.node(i).probe().Report().Throttled {
+				s.Fatalf("after %v, %s has given up its leaderships", time.Since(began), s.name(i))
+			}
+		}
+	}
+}
+
+func TestAThrottledLeaderLeadsNothingUntilItsLinkRecovers(t *testing.T) {
+	// At the lowest rate, heartbeats are late too. The leader is then deposed, and looks sound again once its link has drained.
+	for victim, rate := range []int{throttledRate, throttledRate * 3 / 2, throttledRate * 3 / 4} {
+		if testing.Short() && victim > 0 {
+			break
+		}
+		onThrottledLinks(t, func(s rentedSite) {
+			topic := s.topicLedBy(victim)
+			s.net.Throttle(host(victim), rate)
+			stop := s.flood(topic)
+			defer stop()
+			time.Sleep(20 * time.Second)
+			if last := stop(); last > 10*time.Second {
+				s.Errorf("a publish failed that was sent %v after %s was throttled", last, s.name(victim))
+			}
+
+			// The link is idle now, and passes every probe.
+			won := s.node(victim).control.StoreStats().Leaderships
+			time.Sleep(45 * time.Second)
+			if led := s.node(victim).control.Leading(); len(led) > 0 || s.node(victim).control.StoreStats().Leaderships > won {
+				s.Errorf("%s has led again while throttled, and now leads %v", s.name(victim), led)
+			}
+			for _, i := range s.up() {
+				if !s.statusSays(i, "node "+s.name(victim)+" "+throttledText) {
+					s.Errorf("%s: got %+v, want %s named", s.name(i), s.health(i), s.name(victim))
+				}
+			}
+
+			s.Heal()
+			s.within(15*time.Second, "the leadership back, and no problem", func() bool { return s.evenlyLed() && !s.statusSays(0, throttledText) })
+		})
+	}
+}
+
+func TestAThrottledLeaderStaysIfNoOtherWouldDoBetter(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays minutes of whole nodes")
+	}
+	for name, c := range map[string]struct{ throttled, flooded, down []int }{
+		"a throttled follower":             {throttled: []int{1}, flooded: []int{0}},
+		"equal links, one of them filled":  {throttled: []int{0, 1, 2}, flooded: []int{0}},
+		"equal links, all of them filled":  {throttled: []int{0, 1, 2}, flooded: []int{0, 1, 2}},
+		"two throttled nodes":              {throttled: []int{0, 1}, flooded: []int{0, 1}},
+		"a follower is down":               {throttled: []int{0}, flooded: []int{0}, down: []int{1}},
+		"both followers are down":          {flooded: []int{0}, down: []int{1, 2}},
+		"a throttled link with no traffic": {throttled: []int{0}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onThrottledLinks(t, func(s rentedSite) {
+				var topics []string
+				for _, i := range c.flooded {
+					topics = append(topics, s.topicLedBy(i))
+				}
+				for _, i := range c.throttled {
+					s.net.Throttle(host(i), throttledRate)
+				}
+				for _, i := range c.down {
+					s.Crash(i)
+				}
+				before := s.leaderships()
+				defer s.flood(topics...)()
+				s.wantNoVerdictFor(25 * time.Second)
+				s.Logf("%d elections", s.leaderships()-before)
+			})
+		})
+	}
+}
+
+// Its entries are late, and its calls much slower than those of its followers.
+func TestADistantLeaderWhoseFollowersHaveSlowDisksStays(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays minutes of whole nodes")
+	}
+	onRentedDisks(t, 1, func(s rentedSite) {
+		s.net.Degrade(host(0), 0, 50*time.Millisecond)
+		s.delayAll(1900*time.Millisecond, 1, 2)
+		defer s.keepPublishing()()
+		s.wantNoVerdictFor(25 * time.Second)
+	})
+}
+
+func TestAPausedLeaderIsNotTakenForThrottled(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays minutes of whole nodes")
+	}
+	onThrottledLinks(t, func(s rentedSite) {
+		defer s.flood(s.topicLedBy(0))()
+		for _, pause := range []time.Duration{250 * time.Millisecond, 700 * time.Millisecond, 2 * time.Second, 6 * time.Second} {
+			s.net.Pause(host(0))
+			time.Sleep(pause)
+			s.net.Resume(host(0))
+			s.wantNoVerdictFor(4 * time.Second)
+		}
+	})
+}
+
+func TestAReplicaThatCatchesUpOverAFullLinkMovesNoLeader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays minutes of whole nodes")
+	}
+	onThrottledLinks(t, func(s rentedSite) {
+		topic := s.topicLedBy(0)
+		s.Crash(1)
+		stop := s.flood(topic)
+		time.Sleep(20 * time.Second)
+		stop()
+		s.net.Throttle(host(0), throttledRate)
+		s.start(1)
+		defer s.keepPublishing()()
+		s.wantNoVerdictFor(25 * time.Second)
+	})
+}
+
+// The throttled node is a last resort, not excluded.
+func TestAThrottledNodeIsHandedNoLeadershipButKeepsItsVote(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays minutes of whole nodes")
+	}
+	onThrottledLinks(t, func(s rentedSite) {
+		topic := s.topicLedBy(0)
+		s.net.Throttle(host(0), throttledRate)
+		stop := s.flood(topic)
+		time.Sleep(20 * time.Second)
+		stop()
+		time.Sleep(10 * time.Second)
+		for _, i := range []int{1, 2} {
+			s.node(i).control.HandAllOver(s.Context())
+			if led := s.node(0).control.Leading(); len(led) > 0 {
+				s.Errorf("%s handed %v to the throttled node", s.name(i), led)
+			}
+		}
+		s.Crash(1)
+		for p := range uint16(s.partitions) {
+			s.wrong(s.publishAt(2, s.topicOf(p), "after"))
+		}
+	})
+}
