@@ -11,8 +11,8 @@
 //	  └────┴────┴── the nodes' namespaces ──┴─────┘
 //
 // Nodes talk to one another over the switch of peers, which a test cuts,
-// throttles and heals. Clients, and webhooks' receivers, use the other one, which is always up:
-// so a test sees what a node says that no other node can reach.
+// throttles and heals. Clients, and webhooks' receivers, use the other one, which
+// is always up: so a test sees what a node says that no other node can reach.
 //
 // A test that calls [Inside] runs itself again, as a process of its own in a new
 // namespace, and does the work there: the machine's own network is never
