@@ -80,7 +80,7 @@ func (s rentedSite) wantNoVerdictFor(d time.Duration) {
 }
 
 func TestAThrottledLeaderLeadsNothingUntilItsLinkRecovers(t *testing.T) {
-	// At the lowest rate, heartbeats are late too. The leader is then deposed, and looks sound again once its link has drained.
+	// At the lowest rate, heartbeats can be late too. The leader is then deposed, and looks sound again once its link has drained.
 	for victim, rate := range []int{throttledRate, throttledRate * 3 / 2, throttledRate * 3 / 4} {
 		if testing.Short() && victim > 0 {
 			break
@@ -156,6 +156,18 @@ func TestADistantLeaderWhoseFollowersHaveSlowDisksStays(t *testing.T) {
 		s.net.Degrade(host(0), 0, 50*time.Millisecond)
 		s.delayAll(1900*time.Millisecond, 1, 2)
 		defer s.keepPublishing()()
+		s.wantNoVerdictFor(25 * time.Second)
+	})
+}
+
+// Whatever a busy process reads is late, also from itself.
+func TestABusyLeaderIsNotTakenForThrottled(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays minutes of whole nodes")
+	}
+	onThrottledLinks(t, func(s rentedSite) {
+		defer s.flood(s.topicLedBy(0))()
+		s.net.Degrade(host(0), 0, 250*time.Millisecond)
 		s.wantNoVerdictFor(25 * time.Second)
 	})
 }

@@ -24,6 +24,7 @@ const (
 	timelyLooks   = 10               // in a row, after which the late ones are forgotten
 	standAsideFor = 5 * time.Second  // longer than an election takes
 	throttledRest = 30 * time.Second // after a node has stepped back
+	lateRest      = 5 * time.Second  // after it has found a late entry in a group that it still leads
 	retestEvery   = 10 * time.Second
 
 	checkTheLink = "check its limits on bandwidth, and what else uses the link"
@@ -61,7 +62,7 @@ func (b backlog) next(g *raftstore.Group, self string) backlog {
 type throttleWatch struct {
 	n          *Controller
 	throttled  atomic.Bool               // it has given up its leaderships, and is handed none
-	restsUntil atomic.Pointer[time.Time] // see throttledRest
+	restsUntil atomic.Pointer[time.Time] // see rest; only run changes it
 }
 
 // run watches until ctx ends. Unlike the reconciler, it never waits for a commit.
@@ -96,6 +97,9 @@ func (w *throttleWatch) look(before map[*raftstore.Group]backlog) (after map[*ra
 	after = map[*raftstore.Group]backlog{}
 	for _, g := range w.n.allGroups() {
 		after[g] = before[g].next(g, w.n.dir.NodeID)
+		if after[g].late > before[g].late && g.IsLeader() {
+			w.rest(lateRest)
+		}
 		if after[g].late >= lateLooks && w.n.isReplaceable(g) {
 			late = g
 		}
@@ -105,7 +109,7 @@ func (w *throttleWatch) look(before map[*raftstore.Group]backlog) (after map[*ra
 
 // stepBack gives up every group that can elect another leader. A transfer would wait behind the entries that fill the link.
 func (w *throttleWatch) stepBack() {
-	w.restsUntil.Store(new(time.Now().Add(throttledRest)))
+	w.rest(throttledRest)
 	w.throttled.Store(true)
 	w.n.log.Warn("this node's link to the others is throttled, so it gives up its leaderships; " + checkTheLink)
 	for _, g := range w.n.allGroups() {
@@ -115,8 +119,15 @@ func (w *throttleWatch) stepBack() {
 	}
 }
 
-// rests reports whether this node has stepped back so recently that no measurement counts. Otherwise a load that fills any link
-// would move from one leader to the next without a pause.
+// rest keeps this node from measuring its link for others, and from counting as a better leader. Bursts on a full link cause
+// elections, and a load that fills any link would move from one leader to the next without a pause.
+func (w *throttleWatch) rest(d time.Duration) {
+	until := time.Now().Add(d)
+	if before := w.restsUntil.Load(); before == nil || until.After(*before) {
+		w.restsUntil.Store(&until)
+	}
+}
+
 func (w *throttleWatch) rests() bool {
 	until := w.restsUntil.Load()
 	return until != nil && time.Now().Before(*until)

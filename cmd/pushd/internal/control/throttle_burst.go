@@ -64,10 +64,14 @@ func (n *Controller) leadsBetter(ctx context.Context, id, other string) bool {
 	}
 }
 
-// linkReport responds to a leader that compares links. A node that should not lead measures nothing.
+// linkReport responds to a leader that compares links. A node that is in trouble itself measures nothing.
 func (n *Controller) linkReport(ctx context.Context, to string) report {
 	r := n.briefReport()
-	r.FastLink = !n.throttle.rests() && !r.NoRoom && !r.stall().Slow() && n.carries(ctx, to, fastBurst)
+	probesFail := n.reach.failures(n.dir.NodeID, to) > 0 || n.reach.failures(to, n.dir.NodeID) > 0
+	if n.throttle.rests() || probesFail || r.NoRoom || r.stall().Slow() {
+		return r
+	}
+	r.FastLink = n.carries(ctx, to, fastBurst)
 	return r
 }
 
