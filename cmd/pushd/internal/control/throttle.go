@@ -69,7 +69,7 @@ type throttleWatch struct {
 func (w *throttleWatch) run(ctx context.Context) {
 	var backlogs map[*raftstore.Group]backlog
 	var retested time.Time
-	for broker.Pause(ctx, untilNextLook(time.Now())) {
+	for broker.Pause(ctx, untilNextLook()) {
 		var late *raftstore.Group
 		backlogs, late = w.look(backlogs)
 		switch {
@@ -87,9 +87,12 @@ func (w *throttleWatch) run(ctx context.Context) {
 
 // untilNextLook returns the time to a multiple of the period, when an idle node wakes anyway. It skips one that is so near that
 // a new entry would seem late.
-func untilNextLook(now time.Time) time.Duration {
-	const least = throttleLook * 3 / 4
-	return now.Add(least + throttleLook).Truncate(throttleLook).Sub(now)
+func untilNextLook() time.Duration {
+	wait := throttleLook - time.Duration(time.Now().UnixNano())%throttleLook
+	if wait < throttleLook*3/4 {
+		wait += throttleLook
+	}
+	return wait
 }
 
 // look returns the next backlogs of all groups, and a group whose entries have long been late, if there is one.
