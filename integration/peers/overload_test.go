@@ -52,7 +52,7 @@ func runOverloads(b *testing.B, section string, workloads []overload) {
 			}
 			current[o.title] = medianResults(currentRuns)
 			if stored { // at once, so that a later failure loses nothing
-				storeSection(b, section, current.markdown(workloads))
+				storeSection(b, section, current.markdown(workloads)+fmt.Sprintf("\nEach row is the median of %d runs.\n", rounds(b)))
 			}
 		})
 	}
