@@ -228,3 +228,22 @@ func TestAThrottledNodeIsHandedNoLeadershipButKeepsItsVote(t *testing.T) {
 		}
 	})
 }
+
+func TestTheStatusNamesAThrottledNodeWhoseReportsAreLate(t *testing.T) {
+	onThrottledLinks(t, func(s rentedSite) {
+		named := func() bool { return s.statusSays(1, "node "+s.name(0)+" "+throttledText) }
+		s.net.Throttle(host(0), throttledRate)
+		stop := s.flood(s.topicLedBy(0))
+		defer stop()
+		s.within(30*time.Second, "the throttled node named", named)
+		stop()
+		s.net.Throttle(host(0), 500) // as if its own clients filled the link
+		for range 5 {
+			if !named() {
+				s.Fatalf("got %+v, want %s named", s.health(1), s.name(0))
+			}
+		}
+		s.Heal()
+		s.within(2*time.Minute, "no throttled link", func() bool { return !named() })
+	})
+}

@@ -75,6 +75,7 @@ type Controller struct {
 	disks         *peerDisks
 	stalls        *stallWatch
 	throttle      *throttleWatch
+	throttled     throttledNodes
 	reach         *reach
 
 	transferred  pacer                // hand-overs to preferred leaders

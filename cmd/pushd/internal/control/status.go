@@ -145,7 +145,8 @@ func (n *Controller) status(ctx context.Context) protocol.ClusterStatus {
 	s.Problems = <-clocks
 	notePaths(&s, reports)
 	noteStalls(&s, reports, n.nodeName)
-	noteThrottled(&s, reports, n.nodeName)
+	n.throttled.learn(reports...)
+	n.throttled.note(&s, peercall.Living(n.gossip.Nodes()))
 	adviseLogTime(&s, reports)
 	adviseSources(&s, reports, n.nodeName)
 	adviseWebPushKeys(&s, reports, n.nodeName)
@@ -243,6 +244,9 @@ func (n *Controller) reports(ctx context.Context) []report {
 func (n *Controller) reportOf(ctx context.Context, id string) (r report, ok bool) {
 	answer, err := n.peers.Call(ctx, askTimeout, id, methodReport, nil)
 	ok = err == nil && json.Unmarshal(answer, &r) == nil
+	if ok {
+		n.throttled.learn(r)
+	}
 	return r, ok
 }
 

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cluster"
-	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -150,15 +148,4 @@ func (w *throttleWatch) retest(ctx context.Context) {
 // isReplaceable reports whether the other voters of a group that are up could elect a leader without this node.
 func (n *Controller) isReplaceable(g *raftstore.Group) bool {
 	return isQuorum(g, func(id string) bool { return id != n.dir.NodeID && n.mayLead(id) })
-}
-
-// noteThrottled adds the throttled links to a status.
-func noteThrottled(s *protocol.ClusterStatus, reports []report, nameOf func(id string) string) {
-	var problems []string
-	for _, r := range reports {
-		if r.Throttled {
-			problems = append(problems, fmt.Sprintf("node %s has a throttled link to the other nodes, and has given up its leaderships; %s", nameOf(r.Node), checkTheLink))
-		}
-	}
-	s.Problems = append(s.Problems, slices.Sorted(slices.Values(problems))...)
 }
