@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/internode"
 )
@@ -17,6 +18,21 @@ import (
 // store the rest of a stale batch if another writer's events happened to end there. Instead, the leader checks the offset
 // while no other series of the topic is in flight, and never forwards the events to its successor.
 func AppendAsLeader(ctx context.Context, b *Broker, after uint64, events []protocol.Event) (stored int, err error) {
+	for {
+		stored, err = b.tryAppend(ctx, after, events)
+		temporary := errors.Is(err, ErrNotLeader) || replica.IsMoved(err) // as during a split
+		if !temporary || b.isLedElsewhere(events[0].Topic) || !Pause(ctx, retryPause) {
+			return stored, err
+		}
+	}
+}
+
+func (b *Broker) isLedElsewhere(topic string) bool {
+	leader, known := b.Leader(b.catalog.Load().PartitionOf(topic))
+	return known && leader != b.options.Self
+}
+
+func (b *Broker) tryAppend(ctx context.Context, after uint64, events []protocol.Event) (stored int, err error) {
 	current, topic := b.catalog.Load(), events[0].Topic
 	here := b.batcherOf(current.PartitionOf(topic))
 	if here == nil {

@@ -15,9 +15,10 @@ import (
 
 // partition is the only partition of a broker, and its log. It has the record of the topic "room".
 type partition struct {
-	t          testing.TB
-	broker     *broker.Broker
-	commitTime time.Duration
+	t           testing.TB
+	broker      *broker.Broker
+	commitTime  time.Duration
+	frozenUntil time.Time // it refuses entries until then, as during a split
 
 	mu        sync.Mutex // guards what follows
 	entries   uint64
@@ -40,6 +41,9 @@ func loggedRoom() *catalog.Catalog {
 
 // Propose applies the entries in order, also those whose proposers have stopped waiting.
 func (p *partition) Propose(ctx context.Context, entry []byte) (any, error) {
+	if time.Now().Before(p.frozenUntil) {
+		return nil, broker.ErrNotLeader
+	}
 	applied := make(chan any, 1)
 	done := make(chan struct{})
 	p.mu.Lock()

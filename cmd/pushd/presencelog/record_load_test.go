@@ -31,3 +31,15 @@ func TestARecordContinuesAfterItsEventsHaveExpired(t *testing.T) {
 		})
 	}
 }
+
+// After an error the record is loaded again, and forgets the members whose joins have expired.
+func TestALeaveWaitsForAFrozenPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPartition(t, 0)
+		r := p.newWriter()
+		p.check(r.update(t.Context(), crowd(2), true, true))
+		p.frozenUntil = time.Now().Add(time.Second)
+		p.check(r.update(t.Context(), nil, true, true))
+		p.check(checkHistory(p.events()))
+	})
+}
