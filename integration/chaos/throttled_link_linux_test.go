@@ -70,7 +70,7 @@ func (l *lab) elections() (count int) {
 // statusNames reports whether a problem in the status at one node begins with the name of another.
 func statusNames(at, p *harness.Process) bool {
 	s, err := at.Status()
-	return err == nil && slices.ContainsFunc(s.Problems, func(text string) bool { return strings.HasPrefix(text, "node "+p.Name+" ") })
+	return err == nil && slices.ContainsFunc(slices.Concat(s.Problems, s.Warnings), func(text string) bool { return strings.HasPrefix(text, "node "+p.Name+" ") })
 }
 
 func TestAThrottledLeaderGivesUpItsLeaderships(t *testing.T) {

@@ -247,3 +247,16 @@ func TestTheStatusNamesAThrottledNodeWhoseReportsAreLate(t *testing.T) {
 		s.within(2*time.Minute, "no throttled link", func() bool { return !named() })
 	})
 }
+
+func TestAModestLinkEndsTheVerdictAndNoneMakesTheClusterUnhealthy(t *testing.T) {
+	onThrottledLinks(t, func(s rentedSite) {
+		s.net.Throttle(host(0), throttledRate)
+		stop := s.flood(s.topicLedBy(0))
+		defer stop()
+		s.within(30*time.Second, "the throttled node named", func() bool { return s.statusSays(1, throttledText) })
+		stop()
+		s.within(time.Minute, "a warning alone", func() bool { return len(s.health(1).Problems) == 0 && s.statusSays(1, throttledText) })
+		s.net.Throttle(host(0), 25e6/8)
+		s.within(time.Minute, "the leadership back", func() bool { return s.evenlyLed() && !s.statusSays(1, throttledText) })
+	})
+}

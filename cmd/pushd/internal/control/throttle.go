@@ -134,11 +134,11 @@ func (w *throttleWatch) rests() bool {
 	return until != nil && time.Now().Before(*until)
 }
 
-// retest ends the verdict once the link is as fast as those of the followers had to be. It tries one node, since each burst
+// retest ends the verdict once the link passes the test that it has failed. It tries one node, since each burst
 // delays other calls.
 func (w *throttleWatch) retest(ctx context.Context) {
 	others := slices.DeleteFunc(w.n.livingStorage(), func(node cluster.Node) bool { return node.ID == w.n.dir.NodeID })
-	if len(others) > 0 && !w.n.carries(ctx, others[rand.IntN(len(others))].ID, fastBurst) {
+	if len(others) > 0 && !w.n.carries(ctx, others[rand.IntN(len(others))].ID, slowBurst) {
 		return
 	}
 	w.throttled.Store(false)

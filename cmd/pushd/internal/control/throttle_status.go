@@ -24,13 +24,13 @@ func (t *throttledNodes) learn(reports ...report) {
 	}
 }
 
-// note adds the throttled links of the living nodes to a status.
+// note adds the throttled links of the living nodes to a status. They are warnings, because a slow link may be all that a node has.
 func (t *throttledNodes) note(s *protocol.ClusterStatus, living []cluster.Node) {
-	var problems []string
+	var warnings []string
 	for _, node := range living {
 		if _, throttled := t.ids.Load(node.ID); throttled {
-			problems = append(problems, fmt.Sprintf("node %s has a throttled link to the other nodes, and has given up its leaderships; %s", node.Name, checkTheLink))
+			warnings = append(warnings, fmt.Sprintf("node %s has a throttled link to the other nodes, so it is given no leaderships; %s", node.Name, checkTheLink))
 		}
 	}
-	s.Problems = append(s.Problems, slices.Sorted(slices.Values(problems))...)
+	s.Warnings = append(s.Warnings, slices.Sorted(slices.Values(warnings))...)
 }
