@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )

@@ -47,7 +47,7 @@ type trial struct {
 	t        *testing.T
 	nodes    []*harness.Process
 	syncs    []*lag.Syncs // by node
-	routes   []*route       // the direct one first
+	routes   []*route     // the direct one first
 	endpoint *harness.Receiver
 }
 
