@@ -80,24 +80,26 @@ func describeEach(byName map[string]*topics.Topic, describe func(*topics.Topic) 
 }
 
 func describeTopic(t *topics.Topic) string {
-	text := fmt.Sprintf("epoch %d, offsets %d to %d, %d bytes, last at %d, removed up to %d, deleted at %d, ended %v",
-		t.Epoch, t.First, t.Last, t.Bytes, t.LastPosition, t.RemovedUpTo, t.Deleted(), t.Ended())
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("epoch %d, offsets %d to %d, %d bytes, last at %d, removed up to %d, deleted at %d, ended %v",
+		t.Epoch, t.First, t.Last, t.Bytes, t.LastPosition, t.RemovedUpTo, t.Deleted(), t.Ended()))
 	if t.Past != nil && t.Past.Restore != 0 {
-		text += fmt.Sprintf(", restore %d of epoch %d", t.Past.Restore, t.Past.Source)
+		fmt.Fprintf(&text, ", restore %d of epoch %d", t.Past.Restore, t.Past.Source)
 	}
 	for _, e := range t.DeletedEpochs() {
-		text += fmt.Sprintf("; earlier epoch %d, last offset %d at %d, %s", e.Epoch, e.Last, e.LastPosition, e.Reason)
+		fmt.Fprintf(&text, "; earlier epoch %d, last offset %d at %d, %s", e.Epoch, e.Last, e.LastPosition, e.Reason)
 	}
-	return text
+	return text.String()
 }
 
 func describeStamps(t *topics.Topic) string {
-	text := fmt.Sprint(roundStamp(t.RemovedAt))
+	var text strings.Builder
+	fmt.Fprint(&text, roundStamp(t.RemovedAt))
 	for _, e := range t.DeletedEpochs() {
 		ended, stamp := e.End()
-		text += fmt.Sprintf("; earlier epoch ended at %d, %d", ended, roundStamp(stamp))
+		fmt.Fprintf(&text, "; earlier epoch ended at %d, %d", ended, roundStamp(stamp))
 	}
-	return text
+	return text.String()
 }
 
 // roundStamp drops the nanosecond that each unrelated change of policies adds to the stamp of a late expiry. The time of a

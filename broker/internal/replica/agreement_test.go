@@ -26,8 +26,8 @@ func TestReplicasOfOneLogAgree(t *testing.T) {
 
 func TestEveryReplicatedFieldIsComparedOrExcused(t *testing.T) {
 	state := reflect.TypeFor[replicatedState]()
-	for i := range state.NumField() {
-		name := state.Field(i).Name
+	for field := range state.Fields() {
+		name := field.Name
 		if compared, excused := comparedFields[name] != nil, excusedFields[name] != ""; compared == excused {
 			t.Errorf("replicatedState.%s: got compared=%v and excused=%v, want it in either comparedFields or excusedFields", name, compared, excused)
 		}
