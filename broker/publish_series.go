@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/internal/replica"
@@ -11,13 +12,19 @@ import (
 )
 
 // AppendAsLeader stores events directly after an offset of their topic, whose partition this node must lead. It returns how
-// many it has stored, from the first on. Without an error, that is at least one, and as many as fit into a log entry. After
-// an error, the caller must read the topic to learn what is stored.
+// many it has stored, from the first on. Without an error, that is as many as fit into a log entry, and at least one unless
+// the list is empty. After an error, the caller must read the topic to learn what is stored.
 //
 // A batch with consecutive [protocol.Publish.IfMatch] cannot do that: replicas check each event by itself, so they would
 // store the rest of a stale batch if another writer's events happened to end there. Instead, the leader checks the offset
 // while no other series of the topic is in flight, and never forwards the events to its successor.
 func AppendAsLeader(ctx context.Context, b *Broker, after uint64, events []protocol.Event) (stored int, err error) {
+	if len(events) == 0 {
+		return 0, nil
+	}
+	if slices.ContainsFunc(events, func(e protocol.Event) bool { return e.Topic != events[0].Topic }) {
+		return 0, protocol.BadRequest.Errorf("the events of a series must have one topic")
+	}
 	for {
 		stored, err = b.tryAppend(ctx, after, events)
 		temporary := errors.Is(err, ErrNotLeader) || replica.IsMoved(err) // as during a split
