@@ -248,14 +248,43 @@ func TestTheStatusNamesAThrottledNodeWhoseReportsAreLate(t *testing.T) {
 	})
 }
 
+func TestADrainRemembersAThrottledNodeWhoseReportsAreLate(t *testing.T) {
+	onThrottledLinks(t, func(s rentedSite) {
+		s.throttleUntilNamed(0)
+		s.net.Throttle(host(0), 500)
+		s.node(1).control.HandAllOver(s.Context())
+		if led := s.node(1).control.Leading(); len(led) > 0 {
+			s.Errorf("%s still leads %v", s.name(1), led)
+		}
+		if led := s.node(0).control.Leading(); len(led) > 0 {
+			s.Errorf("%s handed %v to the throttled node", s.name(1), led)
+		}
+	})
+}
+
+func TestARestartEndsTheVerdictAlthoughNoReportArrives(t *testing.T) {
+	onThrottledLinks(t, func(s rentedSite) {
+		s.throttleUntilNamed(0)
+		s.Crash(0)
+		s.net.Throttle(host(0), 500)
+		s.start(0)
+		s.within(time.Minute, "no throttled link", func() bool { return !s.statusSays(1, throttledText) })
+	})
+}
+
+// throttleUntilNamed returns when the next node knows that this one is throttled, and the link is idle again.
+func (s rentedSite) throttleUntilNamed(i int) {
+	s.net.Throttle(host(i), throttledRate)
+	stop := s.flood(s.topicLedBy(i))
+	defer stop()
+	s.within(30*time.Second, "the throttled node named", func() bool { return s.statusSays(i+1, throttledText) })
+	stop()
+	s.within(time.Minute, "a warning alone", func() bool { return len(s.health(i+1).Problems) == 0 && s.statusSays(i+1, throttledText) })
+}
+
 func TestAModestLinkEndsTheVerdictAndNoneMakesTheClusterUnhealthy(t *testing.T) {
 	onThrottledLinks(t, func(s rentedSite) {
-		s.net.Throttle(host(0), throttledRate)
-		stop := s.flood(s.topicLedBy(0))
-		defer stop()
-		s.within(30*time.Second, "the throttled node named", func() bool { return s.statusSays(1, throttledText) })
-		stop()
-		s.within(time.Minute, "a warning alone", func() bool { return len(s.health(1).Problems) == 0 && s.statusSays(1, throttledText) })
+		s.throttleUntilNamed(0)
 		s.net.Throttle(host(0), 25e6/8)
 		s.within(time.Minute, "the leadership back", func() bool { return s.evenlyLed() && !s.statusSays(1, throttledText) })
 	})

@@ -81,10 +81,7 @@ func (n *Controller) HandAllOver(ctx context.Context) {
 	if len(led) == 0 {
 		return
 	}
-	slow := map[string]bool{}
-	for _, r := range decodeReports(report{}, n.peers.Ask(ctx, askTimeout, n.livingStorage(), methodReport, []byte(onlyDisk))) {
-		slow[r.Node] = r.isSlow()
-	}
+	slow := n.slowPeers(ctx)
 	var wg sync.WaitGroup
 	for _, g := range led {
 		wg.Go(func() {
@@ -96,6 +93,18 @@ func (n *Controller) HandAllOver(ctx context.Context) {
 		})
 	}
 	wg.Wait()
+}
+
+// slowPeers asks the other storage nodes whether their disks or links are slow. One that responds late keeps its last reading.
+func (n *Controller) slowPeers(ctx context.Context) map[string]bool {
+	slow, living := map[string]bool{}, n.livingStorage()
+	for _, node := range living {
+		slow[node.ID] = node.ID != n.dir.NodeID && (n.stalls.of(node.ID).For > 0 || n.throttled.has(node))
+	}
+	for _, r := range decodeReports(report{}, n.peers.Ask(ctx, askTimeout, living, methodReport, []byte(onlyDisk))) {
+		slow[r.Node] = r.isSlow()
+	}
+	return slow
 }
 
 // led returns the groups that this node leads and another node could lead.

@@ -145,7 +145,7 @@ func (n *Controller) status(ctx context.Context) protocol.ClusterStatus {
 	s.Problems = <-clocks
 	notePaths(&s, reports)
 	noteStalls(&s, reports, n.nodeName)
-	n.throttled.learn(reports...)
+	n.learnThrottled(reports...)
 	n.throttled.note(&s, peercall.Living(n.gossip.Nodes()))
 	adviseLogTime(&s, reports)
 	adviseSources(&s, reports, n.nodeName)
@@ -245,7 +245,7 @@ func (n *Controller) reportOf(ctx context.Context, id string) (r report, ok bool
 	answer, err := n.peers.Call(ctx, askTimeout, id, methodReport, nil)
 	ok = err == nil && json.Unmarshal(answer, &r) == nil
 	if ok {
-		n.throttled.learn(r)
+		n.learnThrottled(r)
 	}
 	return r, ok
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/protocol"
@@ -11,15 +12,22 @@ import (
 
 // throttledNodes are those whose last report said so. A report that crosses a throttled link often arrives too late.
 type throttledNodes struct {
-	ids sync.Map
+	started sync.Map // node id: the start of the process that is throttled
 }
 
-func (t *throttledNodes) learn(reports ...report) {
+// has reports whether a node is throttled. A restart ends that.
+func (t *throttledNodes) has(node cluster.Node) bool {
+	started, ok := t.started.Load(node.ID)
+	return ok && node.Started.Equal(started.(time.Time))
+}
+
+// learnThrottled remembers what reports say about their nodes' links.
+func (n *Controller) learnThrottled(reports ...report) {
 	for _, r := range reports {
-		if r.Throttled {
-			t.ids.Store(r.Node, nil)
+		if node, known := n.gossip.Node(r.Node); known && r.Throttled {
+			n.throttled.started.Store(r.Node, node.Started)
 		} else {
-			t.ids.Delete(r.Node)
+			n.throttled.started.Delete(r.Node)
 		}
 	}
 }
@@ -28,7 +36,7 @@ func (t *throttledNodes) learn(reports ...report) {
 func (t *throttledNodes) note(s *protocol.ClusterStatus, living []cluster.Node) {
 	var warnings []string
 	for _, node := range living {
-		if _, throttled := t.ids.Load(node.ID); throttled {
+		if t.has(node) {
 			warnings = append(warnings, fmt.Sprintf("node %s has a throttled link to the other nodes, so it is given no leaderships; %s", node.Name, checkTheLink))
 		}
 	}
