@@ -70,20 +70,52 @@ func (r *Router) survey(ctx context.Context, w *catalog.Webhook, watch bool, eno
 	return list
 }
 
-// callLeader sends a call to the leader of its partition, once.
-func (r *Router) callLeader(ctx context.Context, w *catalog.Webhook, c *Call) (Reply, error) {
-	node, known := r.leaders.Load(c.Partition)
-	if !known {
-		r.survey(ctx, w, false, func(o offer) bool { return o.partition == c.Partition })
-		if node, known = r.leaders.Load(c.Partition); !known {
-			return Reply{}, broker.ErrNotLeader
+// findLeader asks the nodes which of them leads a partition.
+func (r *Router) findLeader(ctx context.Context, w *catalog.Webhook, partition uint16) (node string, found bool) {
+	isWanted := func(o offer) bool { return o.partition == partition }
+	for _, o := range r.survey(ctx, w, false, isWanted) {
+		if isWanted(o) {
+			node, found = o.node, true
 		}
 	}
-	reply, err := r.Send(ctx, node.(string), c, callTimeout)
+	return node, found
+}
+
+// callLeader sends a call to the leader of its partition, once. It waits for as long as that node leads: a repeated call
+// would wait for a further log entry, so none would succeed on slow disks.
+func (r *Router) callLeader(ctx context.Context, w *catalog.Webhook, c *Call) (Reply, error) {
+	partition := c.Partition
+	last, _ := r.leaders.Load(partition)
+	node, known := last.(string)
+	if !known {
+		node, known = r.findLeader(ctx, w, partition)
+	}
+	if !known {
+		return Reply{}, broker.ErrNotLeader
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watch := time.AfterFunc(callTimeout, func() {
+		r.awaitReplacement(ctx, w, partition, node)
+		cancel()
+	})
+	defer watch.Stop()
+	reply, err := r.Send(ctx, node, c, settlePatience)
 	if err != nil {
-		r.leaders.CompareAndDelete(c.Partition, node)
+		r.leaders.CompareAndDelete(partition, node)
 	}
 	return reply, err
+}
+
+// awaitReplacement returns when a node is no longer found to lead a partition, or ctx ends.
+func (r *Router) awaitReplacement(ctx context.Context, w *catalog.Webhook, partition uint16, node string) {
+	for {
+		r.leaders.CompareAndDelete(partition, node) // so that new calls do not go to a frozen node meanwhile
+		leader, found := r.findLeader(ctx, w, partition)
+		if !found || leader != node || !broker.Pause(ctx, callTimeout) {
+			return
+		}
+	}
 }
 
 // CallLeaders sends a call to the leader of each partition until it succeeds, and passes the replies to each, one at a
