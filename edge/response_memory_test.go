@@ -60,7 +60,9 @@ func newReportSite(t *testing.T) *reportSite {
 		return nil
 	}
 	s.site = newSite(t, smallBudget, func(o *Options) {
-		o.Routes = func(*api.Publishing) []api.Route { return []api.Route{api.Page("/report", report)} }
+		page := api.Page("/report", report)
+		page.Methods[http.MethodPost] = report
+		o.Routes = func(*api.Publishing) []api.Route { return []api.Route{page} }
 	})
 	t.Cleanup(release)
 	return s
@@ -90,6 +92,28 @@ func TestResponsesOfHandlersStayWithinTheBudget(t *testing.T) {
 	s.release()
 	_ = conn.Close()
 	s.waitStats("the responses refunded", func(got Stats) bool { return got.ClientMemory < reportBytes })
+}
+
+// A POST has had its effect by then: a pull has leased the events of its response.
+func TestOtherHandlersDoNotCostAPostItsResponse(t *testing.T) {
+	s, f := newReportSite(t), edgetest.NewFrames()
+	const others = minClientMemory / 2 / reportBytes
+	for i := range uint32(others) {
+		f.Get(2*i+1, "/report")
+	}
+	s.connectHTTP2(t, f)
+	for range others {
+		<-s.written
+	}
+	s.loops.Memory.Add(minClientMemory)
+	s.connectHTTP2(t, edgetest.NewFrames().Get(1, "/report"))
+	if err := <-s.written; err == nil {
+		t.Error("got the response to a GET written, want it refused")
+	}
+	s.connectHTTP2(t, edgetest.NewFrames().Post(1, "/report").Data(1, true, ""))
+	if err := <-s.written; err != nil {
+		t.Errorf("got %v, want the response to a POST written", err)
+	}
 }
 
 func TestAFullNodeServesALargeResponseThatItsClientReads(t *testing.T) {

@@ -13,15 +13,22 @@ import (
 type meteredResponse struct {
 	*http1.Response
 	memory  *loop.Memory
+	exempt  bool
 	charged int
 	refusal error // the response is incomplete, and must not be sent
+}
+
+// newMeteredResponse exempts a request that has had its effect by the time of its response. A pull, for example, has leased
+// the events in it.
+func newMeteredResponse(r *http.Request, memory *loop.Memory) *meteredResponse {
+	return &meteredResponse{Response: http1.NewResponse(r), memory: memory, exempt: r.Method != http.MethodGet && r.Method != http.MethodHead}
 }
 
 // Write judges a response by its declared length, because some handlers write in pieces.
 func (w *meteredResponse) Write(b []byte) (int, error) {
 	declared, _ := strconv.Atoi(w.Fields.Get("Content-Length")) // 0 if there is none
 	size := max(declared, len(w.Body)+len(b))
-	if w.refusal == nil && size > w.charged {
+	if !w.exempt && w.refusal == nil && size > w.charged {
 		w.refusal = w.memory.GrowResponse(w.charged, size)
 		w.charged = size
 	}
