@@ -170,16 +170,15 @@ func hoist(app *cli.App, args []string) []string {
 	if len(out) == 1 && len(words) > 0 && (words[0] == args[1] || takesValue(scope, args[1])) {
 		flags = nil // report the unknown command, not its flags
 	}
-	if len(out) > 1 && asksForHelp(scope, flags, words) {
+	if len(out) > 1 && asksForHelp(scope, flags, len(words) == 0 || rest[len(rest)-1] == "-h") {
 		flags, words = []string{"--help"}, nil
 	}
 	return slices.Concat(out, flags, words, last)
 }
 
 // asksForHelp reports whether the help flag is among a command's flags, other than as the value of one.
-// Beside a word that the command has no use for, -h may be meant for a host, and a check must not pass on it.
-func asksForHelp(scope []*cli.Command, flags, words []string) bool {
-	takesArguments := scope[0].ArgsUsage != "" || scope[0].UsageText != ""
+// -h counts only if it is bare: before a word it may be meant for a host, and the command must not seem to succeed.
+func asksForHelp(scope []*cli.Command, flags []string, bare bool) bool {
 	for i := 0; i < len(flags); i++ {
 		flag := strings.TrimSuffix(flags[i], "=true")
 		switch {
@@ -187,7 +186,7 @@ func asksForHelp(scope []*cli.Command, flags, words []string) bool {
 			i++
 		case flag == "--help" || flag == "-help":
 			return true
-		case flag == "-h" && (len(words) == 0 || takesArguments):
+		case flag == "-h" && bare:
 			return true
 		}
 	}

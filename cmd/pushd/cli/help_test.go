@@ -15,6 +15,7 @@ func TestEveryCommandPrintsItsHelpWhereverTheFlagStands(t *testing.T) {
 		for _, args := range [][]string{
 			slices.Concat(words, []string{"orders", "--help"}),
 			slices.Concat(words, []string{"-h"}),
+			slices.Concat(words, []string{"orders", "-h"}),
 			slices.Concat(words, []string{"orders", "-help", "--", "data"}),
 			slices.Concat(words, []string{"--unknown", "orders", "--help=true"}),
 			slices.Concat([]string{"--help"}, words, []string{"orders"}),
@@ -42,7 +43,7 @@ func TestTheHelpFlagIsDataAsAValueAndAfterTwoDashes(t *testing.T) {
 		"publish a help":                 "publish a help",
 		"cluster --server --help status": "cluster status --server --help",
 		"publish a --type -- --help":     "publish --help",
-		"publish -h a":                   "publish --help",
+		"publish -h a":                   "publish -h a",
 		"publish a ---h":                 "publish ---h a",
 		"publsh a --help":                "publsh a",
 	} {
@@ -53,8 +54,8 @@ func TestTheHelpFlagIsDataAsAValueAndAfterTwoDashes(t *testing.T) {
 	}
 }
 
-func TestACheckDoesNotPassWhenTheHelpFlagIsMeantForAHost(t *testing.T) {
-	for _, command := range []string{"check node", "cluster wait"} {
+func TestACommandDoesNotSucceedWhenTheHelpFlagIsMeantForAHost(t *testing.T) {
+	for _, command := range []string{"check node", "cluster wait", "snapshot save", "config check", "publish a b"} {
 		code, _, talk := pushd("", append(strings.Fields(command), "-h", "127.0.0.1")...)
 		if code != exitUsage {
 			t.Errorf("%s -h 127.0.0.1: got exit code %d and %q, want a usage error", command, code, talk)
