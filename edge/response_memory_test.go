@@ -9,9 +9,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/internal/edgetest"
+	"github.com/pushd/pushd/edge/internal/loop"
 )
 
 func allocatedBytes() uint64 {
@@ -40,6 +42,13 @@ func TestAnUnreadFileIsNotCopied(t *testing.T) {
 	}
 }
 
+// largePulls responds to each pull with more than any client may hold.
+type largePulls struct{ api.Consumers }
+
+func (largePulls) Pull(context.Context, string, int, time.Duration, time.Duration) ([]byte, func(), error) {
+	return make([]byte, loop.Allowance+1), func() {}, nil
+}
+
 // reportSite has the route /report, whose handlers write a large response in pieces, and then wait until they are released.
 type reportSite struct {
 	*site
@@ -63,6 +72,7 @@ func newReportSite(t *testing.T) *reportSite {
 		page := api.Page("/report", report)
 		page.Methods[http.MethodPost] = report
 		o.Routes = func(*api.Publishing) []api.Route { return []api.Route{page} }
+		o.Consumers = largePulls{}
 	})
 	t.Cleanup(release)
 	return s
@@ -94,8 +104,7 @@ func TestResponsesOfHandlersStayWithinTheBudget(t *testing.T) {
 	s.waitStats("the responses refunded", func(got Stats) bool { return got.ClientMemory < reportBytes })
 }
 
-// A POST has had its effect by then: a pull has leased the events of its response.
-func TestOtherHandlersDoNotCostAPostItsResponse(t *testing.T) {
+func TestOtherHandlersDoNotCostAPullItsResponse(t *testing.T) {
 	s, f := newReportSite(t), edgetest.NewFrames()
 	const others = minClientMemory / 2 / reportBytes
 	for i := range uint32(others) {
@@ -106,13 +115,12 @@ func TestOtherHandlersDoNotCostAPostItsResponse(t *testing.T) {
 		<-s.written
 	}
 	s.loops.Memory.Add(minClientMemory)
-	s.connectHTTP2(t, edgetest.NewFrames().Get(1, "/report"))
-	if err := <-s.written; err == nil {
-		t.Error("got the response to a GET written, want it refused")
-	}
 	s.connectHTTP2(t, edgetest.NewFrames().Post(1, "/report").Data(1, true, ""))
-	if err := <-s.written; err != nil {
-		t.Errorf("got %v, want the response to a POST written", err)
+	if err := <-s.written; err == nil {
+		t.Error("got the response to another POST written, want it refused")
+	}
+	if got := s.do(http.MethodPost, pullPath, "").want(http.StatusOK); len(got.Body) <= loop.Allowance {
+		t.Errorf("got %d bytes, want all leased events", len(got.Body))
 	}
 }
 

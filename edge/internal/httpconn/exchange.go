@@ -46,7 +46,7 @@ func (x *exchange) startHandler(head *http.Request) {
 		ctx = limits.WithClient(ctx, c.conn.Client)
 	}
 	x.cancel, x.isPoll = cancel, c.server.IsPoll != nil && c.server.IsPoll(head)
-	r, w := head.WithContext(ctx), newMeteredResponse(head, c.conn.Memory())
+	r, w := head.WithContext(ctx), &meteredResponse{Response: http1.NewResponse(head), memory: c.conn.Memory(), exempt: x.isPoll}
 	r.Body = http.NoBody
 	if addr := c.conn.Addr(); addr != nil {
 		r.RemoteAddr = addr.String()

@@ -13,15 +13,9 @@ import (
 type meteredResponse struct {
 	*http1.Response
 	memory  *loop.Memory
-	exempt  bool
+	exempt  bool // a pull has leased the events of its response, and a refusal would leave them to no worker
 	charged int
 	refusal error // the response is incomplete, and must not be sent
-}
-
-// newMeteredResponse exempts a request that has had its effect by the time of its response. A pull, for example, has leased
-// the events in it.
-func newMeteredResponse(r *http.Request, memory *loop.Memory) *meteredResponse {
-	return &meteredResponse{Response: http1.NewResponse(r), memory: memory, exempt: r.Method != http.MethodGet && r.Method != http.MethodHead}
 }
 
 // Write judges a response by its declared length, because some handlers write in pieces.

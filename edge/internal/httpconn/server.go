@@ -39,7 +39,8 @@ type Server struct {
 	IsDraining func() bool
 	// IsProbe reports whether a request is served even beyond the node's limit on connections.
 	IsProbe func(*http.Request) bool
-	// IsPoll reports whether a handler's request is canceled when its client stops sending. nil means none.
+	// IsPoll reports whether a handler's request is canceled when its client stops sending. Its response is charged only
+	// once it waits for the client. nil means none.
 	IsPoll func(*http.Request) bool
 	// MaxExcess is how many connections beyond a limit stay open. With more, the oldest is closed.
 	MaxExcess int
