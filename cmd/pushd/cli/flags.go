@@ -170,7 +170,8 @@ func hoist(app *cli.App, args []string) []string {
 	if len(out) == 1 && len(words) > 0 && (words[0] == args[1] || takesValue(scope, args[1])) {
 		flags = nil // report the unknown command, not its flags
 	}
-	if len(out) > 1 && asksForHelp(scope, flags, len(words) == 0 || rest[len(rest)-1] == "-h") {
+	bare := len(words) == 0 || len(commands) == 0 && rest[len(rest)-1] == "-h" // a word after a group is a mistyped command
+	if len(out) > 1 && asksForHelp(scope, flags, bare) {
 		flags, words = []string{"--help"}, nil
 	}
 	return slices.Concat(out, flags, words, last)

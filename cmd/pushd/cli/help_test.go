@@ -15,7 +15,6 @@ func TestEveryCommandPrintsItsHelpWhereverTheFlagStands(t *testing.T) {
 		for _, args := range [][]string{
 			slices.Concat(words, []string{"orders", "--help"}),
 			slices.Concat(words, []string{"-h"}),
-			slices.Concat(words, []string{"orders", "-h"}),
 			slices.Concat(words, []string{"orders", "-help", "--", "data"}),
 			slices.Concat(words, []string{"--unknown", "orders", "--help=true"}),
 			slices.Concat([]string{"--help"}, words, []string{"orders"}),
@@ -44,6 +43,8 @@ func TestTheHelpFlagIsDataAsAValueAndAfterTwoDashes(t *testing.T) {
 		"cluster --server --help status": "cluster status --server --help",
 		"publish a --type -- --help":     "publish --help",
 		"publish -h a":                   "publish -h a",
+		"publish a -h":                   "publish --help",
+		"cluster statsu -h":              "cluster -h statsu",
 		"publish a ---h":                 "publish ---h a",
 		"publsh a --help":                "publsh a",
 	} {
