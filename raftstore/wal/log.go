@@ -32,6 +32,7 @@ type Log struct {
 	poisoned  atomic.Bool               // a write or sync has failed
 	dropped   atomic.Bool               // see HoldsDropped
 	syncStart atomic.Pointer[time.Time] // when the sync under way began; nil between syncs
+	lastHung  atomic.Bool               // the last sync took longer than stallAfter
 	stall     stallClock
 
 	mu       sync.Mutex // guards what follows
@@ -185,9 +186,10 @@ func (w *Log) WhenSynced(lsn uint64, fn func()) {
 }
 
 // Healthy returns an error if the disk has failed or hangs. A leader on this node must then look dead to its followers
-// (hashicorp/raft#503, #666).
+// (hashicorp/raft#503, #666). A sync that follows a hung one counts as hung from its start, or a disk whose syncs all take
+// a little too long would never look so for as long as an election takes.
 func (w *Log) Healthy() error {
-	if start := w.syncStart.Load(); start != nil && time.Since(*start) > stallAfter {
+	if start := w.syncStart.Load(); start != nil && (w.lastHung.Load() || time.Since(*start) > stallAfter) {
 		return fmt.Errorf("%w: a sync takes more than %v", ErrDisk, stallAfter)
 	}
 	if w.poisoned.Load() {
@@ -283,7 +285,9 @@ func (w *Log) write(f *frame) error {
 	if err := w.commit(s, f.buf); err != nil {
 		return fmt.Errorf("write and sync %d bytes to %s: %w", len(f.buf), s.path, err)
 	}
-	w.onSync(time.Since(began))
+	took := time.Since(began)
+	w.lastHung.Store(took > stallAfter)
+	w.onSync(took)
 	for i := range f.placed {
 		f.placed[i].offset += w.offset + frameHeaderSize
 	}
