@@ -61,6 +61,3 @@ type timedBroker struct {
 var _, _ api.Clock = timedBroker{}, revocations{}
 
 func (b timedBroker) ClusterTime() (time.Time, error) { return b.n.control.Now() }
-
-// changeTimeout limits a change to the catalog that a client asks this node for.
-func (n *Node) changeTimeout() time.Duration { return control.ChangeTimeout + n.control.DiskDelay() }

@@ -62,7 +62,7 @@ func (p policies) Delete(ctx context.Context, pattern string) error {
 
 // change returns nil once no replica can trim later events by the previous policies.
 func (p policies) change(ctx context.Context, c catalog.Command) error {
-	limited, cancel := context.WithTimeout(ctx, p.n.changeTimeout())
+	limited, cancel := context.WithTimeout(ctx, p.n.control.ChangePatience())
 	defer cancel()
 	index, err := p.n.catalog.Change(limited, c)
 	if err != nil || !p.n.control.LogsPolicies(ctx) {

@@ -106,7 +106,7 @@ func (r revocations) change(ctx context.Context, c catalog.ChangeRevocations) er
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.n.changeTimeout())
+	ctx, cancel := context.WithTimeout(ctx, r.n.control.ChangePatience())
 	defer cancel()
 	if c.Delete != nil { // even a rejected command would put a newer format into the log
 		set, err := r.newest(ctx)

@@ -140,7 +140,7 @@ func (w *webhooks) Change(ctx context.Context, c catalog.Command) error {
 	if _, err := w.n.control.Now(); err != nil { // the command may contain a date
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, w.n.changeTimeout())
+	ctx, cancel := context.WithTimeout(ctx, w.n.control.ChangePatience())
 	defer cancel()
 	holds := w.changesHolds(c)
 	index, err := w.n.catalog.Change(ctx, c)

@@ -25,7 +25,7 @@ func (n *Controller) Change(ctx context.Context, c protocol.ClusterChange) (chan
 	if err != nil {
 		return changed, fmt.Errorf("encode a change of the cluster: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout+n.DiskDelay())
+	ctx, cancel := context.WithTimeout(ctx, n.ChangePatience())
 	defer cancel()
 	before := n.catalog.Current()
 	err = internode.Resolve(ctx, func() error {
@@ -98,7 +98,8 @@ func (l catalogLog) ask(ctx context.Context, method uint8, req []byte) ([]byte, 
 			return nil, asked, protocol.OutcomeUnknown.Errorf("the catalog's leader was lost before it responded; check whether the change was made, and retry if not (%v)", err)
 		}
 		yielding := err != nil && protocol.CodeOf(err) == protocol.DiskFull && time.Since(began) < yieldWithin
-		if !yielding && !errors.Is(err, broker.ErrNotLeader) && !errors.Is(err, broker.ErrUnreachable) {
+		expired := err != nil && err == ctx.Err() && leader != n.dir.NodeID // as the pause ended, so nothing was sent
+		if !yielding && !expired && !errors.Is(err, broker.ErrNotLeader) && !errors.Is(err, broker.ErrUnreachable) {
 			return answer, asked, err
 		}
 		select {

@@ -12,6 +12,16 @@ const (
 // DiskDelay returns the time that this node's disk adds to an election. Lists and changes wait for so much longer.
 func (n *Controller) DiskDelay() time.Duration { return diskDelay(n.store.Stall().Sync) }
 
+// ChangePatience limits a change that a client asks this node for. It leaves time for a second attempt, because replacing a
+// leader whose disk stalls can outlast the first. If this node's own disk fails requests, the client had better use another.
+func (n *Controller) ChangePatience() time.Duration {
+	sync := n.store.Stall().Sync
+	if sync > failingSync {
+		return ChangeTimeout
+	}
+	return ChangeTimeout + max(ChangeTimeout, diskDelay(sync))
+}
+
 // diskDelay is 0 for a disk that fails readiness, so that the client soon turns to another node.
 func diskDelay(sync time.Duration) time.Duration {
 	if sync > failingSync {
