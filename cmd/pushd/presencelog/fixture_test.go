@@ -17,13 +17,13 @@ import (
 type partition struct {
 	t           testing.TB
 	broker      *broker.Broker
-	commitTime  time.Duration
 	frozenUntil time.Time // it refuses entries until then, as during a split
 
-	mu        sync.Mutex // guards what follows
-	entries   uint64
-	lastEntry []byte
-	earlier   chan struct{} // closed once the last entry is applied
+	mu         sync.Mutex // guards what follows
+	commitTime time.Duration
+	entries    uint64
+	lastEntry  []byte
+	earlier    chan struct{} // closed once the last entry is applied
 }
 
 func newPartition(t testing.TB, commitTime time.Duration) *partition {
@@ -33,6 +33,12 @@ func newPartition(t testing.TB, commitTime time.Duration) *partition {
 	p.broker.Partition(0)
 	p.broker.OpenPartition(0, p)
 	return p
+}
+
+func (p *partition) setCommitTime(d time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.commitTime = d
 }
 
 func loggedRoom() *catalog.Catalog {

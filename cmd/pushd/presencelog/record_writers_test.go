@@ -124,7 +124,7 @@ func TestAnAttemptThatOutlastsEveryTimeoutIsNotStoredTwice(t *testing.T) {
 			p.check(r.load(t.Context()))
 		}
 		time.Sleep(time.Minute)
-		p.commitTime = 0
+		p.setCommitTime(0)
 		p.check(p.newWriter().update(t.Context(), nil, true, true))
 		p.check(checkHistory(p.events()))
 	})
