@@ -111,7 +111,13 @@ func (s *site) wantNothingLost(topic string, slow, fast *wsClient, each int) {
 	s.t.Helper()
 	const rounds = 12
 	line := fmt.Sprintf(`{"topic":%q,"data":%q}`+"\n", topic, strings.Repeat("x", 32<<10))
+	// On a slow machine, a ping would wait behind the unread events for longer than the node does for its pong.
+	keepAlive := func() {
+		slow.frame(ws.NewPongFrame(nil))
+		fast.frame(ws.NewPongFrame(nil))
+	}
 	for round := range rounds {
+		keepAlive()
 		s.do(http.MethodPost, "/v1/events", strings.Repeat(line, each)).want(200)
 		for i := range each {
 			if e := fast.event(); e.Offset != uint64(round*each+i+1) {
@@ -120,6 +126,7 @@ func (s *site) wantNothingLost(topic string, slow, fast *wsClient, each int) {
 		}
 	}
 	for want := uint64(1); want <= uint64(rounds*each); want++ {
+		keepAlive()
 		if e := slow.event(); e.Offset != want {
 			s.t.Fatalf("%s: slow reader: got offset %d, want %d", topic, e.Offset, want)
 		}
