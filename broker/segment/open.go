@@ -96,11 +96,11 @@ func (s *Segment) readHead(b []byte) (flags byte, err error) {
 	if len(b) < headBytes || string(b[:8]) != magic {
 		return 0, fmt.Errorf("no segment: %w", ErrDamaged)
 	}
-	if b[8] != version {
-		return 0, fmt.Errorf("it has format %d, this pushd reads format %d; start it with the version that wrote it", b[8], version)
-	}
 	if crc32.Checksum(b[:headBytes-4], castagnoli) != binary.LittleEndian.Uint32(b[headBytes-4:]) {
 		return 0, fmt.Errorf("its head: %w", ErrDamaged)
+	}
+	if b[8] != version {
+		return 0, fmt.Errorf("it has format %d, this pushd reads format %d; start it with the version that wrote it", b[8], version)
 	}
 	s.First = binary.LittleEndian.Uint64(b[10:])
 	return b[9], nil
