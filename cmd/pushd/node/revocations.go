@@ -88,38 +88,43 @@ func (r revocations) Add(ctx context.Context, list []protocol.Revocation) ([]pro
 	for _, item := range list {
 		change.Add = append(change.Add, storedRevocation(item))
 	}
-	if err := r.change(ctx, change); err != nil {
+	index, err := r.change(ctx, change)
+	if err != nil {
 		return nil, err
 	}
-	return r.find(r.n.catalog.Current().Revocations, change.Add...), nil
+	current, applied := r.n.catalog.Version()
+	if applied < index { // the change is committed, but this node lags
+		return list, nil
+	}
+	return r.find(current.Revocations, change.Add...), nil
 }
 
 func (r revocations) Delete(ctx context.Context, key protocol.Revocation) error {
-	return r.change(ctx, catalog.ChangeRevocations{Delete: new(storedRevocation(key))})
+	_, err := r.change(ctx, catalog.ChangeRevocations{Delete: new(storedRevocation(key))})
+	return err
 }
 
-func (r revocations) change(ctx context.Context, c catalog.ChangeRevocations) error {
+func (r revocations) change(ctx context.Context, c catalog.ChangeRevocations) (index uint64, err error) {
 	if !r.n.control.Supports(internode.Revocations) {
-		return protocol.UpgradePending.Errorf("revocations need every node to be upgraded; 'pushctl cluster status' shows the versions")
+		return 0, protocol.UpgradePending.Errorf("revocations need every node to be upgraded; 'pushctl cluster status' shows the versions")
 	}
 	now, err := r.ClusterTime()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.n.control.ChangePatience())
 	defer cancel()
 	if c.Delete != nil { // even a rejected command would put a newer format into the log
 		set, err := r.newest(ctx)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		if set == nil {
-			return protocol.NoSuchRevocation.Errorf("there are no revocations")
+			return 0, protocol.NoSuchRevocation.Errorf("there are no revocations")
 		}
 	}
 	c.Now = now.Unix()
-	_, err = r.n.catalog.Change(ctx, c)
-	return err
+	return r.n.catalog.Change(ctx, c)
 }
 
 func (r revocations) Find(ctx context.Context, key protocol.Revocation) ([]protocol.Revocation, error) {
