@@ -205,10 +205,16 @@ func (g *Group) Propose(ctx context.Context, data []byte) (any, error) {
 	if len(data) > MaxEntryBytes {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d are possible", ErrTooLarge, len(data), MaxEntryBytes)
 	}
-	if err := g.refuse(ctx); err != nil {
+	if err := g.failure(); err != nil {
 		return nil, err
 	}
 	if err := g.store.admit(g.machine.sm, data); err != nil {
+		return nil, err
+	}
+	if !g.IsLeader() { // hashicorp/raft would refuse too, but if ctx ended first, the outcome would be unknown
+		return nil, ErrNotLeader
+	}
+	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	f := g.raft.Apply(data, timeout(ctx))
@@ -223,14 +229,14 @@ func (g *Group) Propose(ctx context.Context, data []byte) (any, error) {
 }
 
 // refuse returns an error if a call can not succeed.
-func (g *Group) refuse(ctx context.Context) error {
+func (g *Group) refuse(ctx context.Context) error { return cmp.Or(g.failure(), ctx.Err()) }
+
+// failure returns an error if the group is closed or its log has failed.
+func (g *Group) failure() error {
 	if g.open.Err() != nil {
 		return ErrClosed
 	}
-	if err := g.store.wal.Failed(); err != nil {
-		return err
-	}
-	return ctx.Err()
+	return g.store.wal.Failed()
 }
 
 // timeout returns how long ctx allows, 0 for ever.

@@ -51,3 +51,47 @@ func TestAChangeWithoutAQuorumIsRefusedAfterOneAttempt(t *testing.T) {
 		}
 	})
 }
+
+// The deadline may pass at any step of the last attempt.
+func TestAFollowerNeverTakesAnExpiredChangeForItsOwnProposal(t *testing.T) {
+	onRentedDisks(t, 1, func(s rentedSite) {
+		s.Crash(0)
+		s.Crash(1)
+		time.Sleep(reactWithin)
+		for i := range 200 {
+			ctx, cancel := context.WithTimeout(s.Context(), time.Duration(i%4)*50*time.Millisecond)
+			err := s.putPolicyAt(ctx, s.storage, "a")
+			cancel()
+			if protocol.CodeOf(err) != protocol.NoLeader {
+				s.Errorf("attempt %d: got %v, want %s", i, err, protocol.NoLeader)
+			}
+		}
+	})
+}
+
+// It could not apply the change, and would keep accepting a token that it had confirmed as revoked.
+func TestAFollowerWithAFullDiskRefusesAChange(t *testing.T) {
+	onRentedDisks(t, 1, func(s rentedSite) {
+		leader := s.catalogLeader()
+		full := (leader + 1) % s.storage
+		s.disks[full].free.Store(1)
+		time.Sleep(reactWithin)
+		if err := s.putPolicyAt(s.Context(), full, "a"); protocol.CodeOf(err) != protocol.DiskFull {
+			s.Errorf("got %v, want %s", err, protocol.DiskFull)
+		}
+		s.wrong(s.putPolicyAt(s.Context(), (leader+2)%s.storage, "a"))
+	})
+}
+
+func TestAFollowerWhoseDiskHangsDescribesTheRevocationsThatItForwarded(t *testing.T) {
+	onRentedDisks(t, 1, func(s rentedSite) {
+		hung := (s.catalogLeader() + 1) % s.storage
+		s.DelaySyncs(hung, 30*time.Second)
+		now := time.Now().Truncate(time.Second)
+		want := []protocol.Revocation{{Subject: "a", Before: now, Until: now.Add(time.Hour)}}
+		got, err := revocations{n: s.node(hung)}.Add(s.Context(), want)
+		if err != nil || !slices.Equal(got, want) {
+			s.Errorf("got %v and %v, want %v", got, err, want)
+		}
+	})
+}

@@ -87,7 +87,7 @@ func (l catalogLog) ask(ctx context.Context, method uint8, req []byte) ([]byte, 
 	n := l.n
 	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout+n.DiskDelay())
 	defer cancel()
-	for began := time.Now(); ; {
+	for began := time.Now(); ctx.Err() == nil; {
 		answer, err := n.catalogLeader.answer(ctx, method, req)
 		leader, known := n.catalogGroup.Leader()
 		asked := leadership{leader, n.catalogGroup.Term()}
@@ -98,16 +98,12 @@ func (l catalogLog) ask(ctx context.Context, method uint8, req []byte) ([]byte, 
 			return nil, asked, protocol.OutcomeUnknown.Errorf("the catalog's leader was lost before it responded; check whether the change was made, and retry if not (%v)", err)
 		}
 		yielding := err != nil && protocol.CodeOf(err) == protocol.DiskFull && time.Since(began) < yieldWithin
-		expired := err != nil && err == ctx.Err() && leader != n.dir.NodeID // as the pause ended, so nothing was sent
-		if !yielding && !expired && !errors.Is(err, broker.ErrNotLeader) && !errors.Is(err, broker.ErrUnreachable) {
+		if !yielding && !errors.Is(err, broker.ErrNotLeader) && !errors.Is(err, broker.ErrUnreachable) {
 			return answer, asked, err
 		}
-		select {
-		case <-ctx.Done():
-			return nil, asked, protocol.NoLeader.Errorf("the catalog has no reachable leader, so nothing was changed; 'pushctl cluster status' names the nodes to start")
-		case <-time.After(retryPause):
-		}
+		broker.Pause(ctx, retryPause)
 	}
+	return nil, leadership{}, protocol.NoLeader.Errorf("the catalog has no reachable leader, so nothing was changed; 'pushctl cluster status' names the nodes to start")
 }
 
 // call sends a request to the leader on another node. It stops waiting once a third node or this one leads, because a
