@@ -75,7 +75,7 @@ type Controller struct {
 	disks         *peerDisks
 	stalls        *stallWatch
 	throttle      *throttleWatch
-	throttled     throttledNodes
+	throttled     processSet // the nodes whose last report said so
 	reach         *reach
 
 	transferred  pacer                // hand-overs to preferred leaders
@@ -84,7 +84,7 @@ type Controller struct {
 	askedToLeave atomic.Bool // a client may be waiting for its removal
 	catalogGate  catalogGate
 	readiness    readiness
-	draining     drainers
+	draining     processSet // the nodes that have announced a drain
 	elections    elections
 
 	wg sync.WaitGroup // the goroutines of Run

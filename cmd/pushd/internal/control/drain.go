@@ -3,7 +3,6 @@ package control
 import (
 	"context"
 	"encoding/binary"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,40 +21,14 @@ func (p *pacer) due(now time.Time) bool {
 	return (last == nil || now.Sub(*last) >= transferPeriod) && p.last.CompareAndSwap(last, &now)
 }
 
-// drainers are nodes that have announced that they give their leaders away.
-// Gossip is slower; until then leaders could be handed back to them.
-type drainers struct {
-	mu      sync.Mutex           // guards started
-	started map[string]time.Time // node: the start of the process that drains
-}
-
-// note records such an announcement. It ignores a process that was started at
-// another time than the known node, which may be a copy of its data.
-func (d *drainers) note(node cluster.Node, process []byte) {
-	if started, n := binary.Varint(process); n > 0 && started != node.Started.UnixNano() {
+// noteDraining records that a node has announced that it gives its leaders away. Gossip is slower; until then leaders
+// could be handed back to it. It ignores a process that was started at another time than the known node, which may be a
+// copy of its data.
+func (n *Controller) noteDraining(node cluster.Node, process []byte) {
+	if started, size := binary.Varint(process); size > 0 && started != node.Started.UnixNano() {
 		return
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.started == nil {
-		d.started = map[string]time.Time{}
-	}
-	d.started[node.ID] = node.Started
-}
-
-// has reports whether the node is draining. A restart ends that.
-func (d *drainers) has(node cluster.Node) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	started, ok := d.started[node.ID]
-	return ok && started.Equal(node.Started)
-}
-
-// keepOnly forgets the nodes that are no longer members.
-func (d *drainers) keepOnly(isMember func(id string) bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	maps.DeleteFunc(d.started, func(id string, _ time.Time) bool { return !isMember(id) })
+	n.draining.add(node)
 }
 
 // BeginDrain makes the node only give away what it leads, and tells gossip.

@@ -54,5 +54,6 @@ func (n *Controller) forgetRemoved(current *catalog.Catalog) {
 		}
 		n.gossip.ForgetUnseen(registered)
 		n.draining.keepOnly(registered)
+		n.throttled.keepOnly(registered)
 	}
 }

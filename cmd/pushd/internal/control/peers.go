@@ -46,7 +46,7 @@ func (n *Controller) Handlers() map[uint8]peer.Handler {
 		},
 		methodDraining: func(_ context.Context, from string, req []byte) ([]byte, error) {
 			if peer, ok := n.gossip.Node(from); ok {
-				n.draining.note(peer, req)
+				n.noteDraining(peer, req)
 			}
 			return nil, nil
 		},

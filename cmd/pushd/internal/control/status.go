@@ -146,7 +146,7 @@ func (n *Controller) status(ctx context.Context) protocol.ClusterStatus {
 	notePaths(&s, reports)
 	noteStalls(&s, reports, n.nodeName)
 	n.learnThrottled(reports...)
-	n.throttled.note(&s, peercall.Living(n.gossip.Nodes()))
+	n.noteThrottled(&s, peercall.Living(n.gossip.Nodes()))
 	adviseLogTime(&s, reports)
 	adviseSources(&s, reports, n.nodeName)
 	adviseWebPushKeys(&s, reports, n.nodeName)
