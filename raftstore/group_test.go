@@ -250,6 +250,20 @@ func TestLeadershipMovesOnRequest(t *testing.T) {
 	})
 }
 
+func TestAFollowerRefusesAProposalEvenAfterItsDeadline(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c, lead, _ := patientCluster(t)
+		ctx, cancel := context.WithTimeout(t.Context(), 0)
+		defer cancel()
+		if _, err := c.nodes[c.otherThan(lead)].groups[1].Propose(ctx, []byte("x")); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("at a follower: got %v, want ErrNotLeader", err)
+		}
+		if _, err := lead.groups[1].Propose(ctx, []byte("x")); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("at the leader: got %v, want the context's error", err)
+		}
+	})
+}
+
 func TestADroppedGroupIsForgotten(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)

@@ -87,7 +87,7 @@ func TestAFollowerWhoseDiskHangsDescribesTheRevocationsThatItForwarded(t *testin
 	onRentedDisks(t, 1, func(s rentedSite) {
 		hung := (s.catalogLeader() + 1) % s.storage
 		s.DelaySyncs(hung, 30*time.Second)
-		now := time.Now().Truncate(time.Second)
+		now := time.Now().UTC().Truncate(time.Second)
 		want := []protocol.Revocation{{Subject: "a", Before: now, Until: now.Add(time.Hour)}}
 		got, err := revocations{n: s.node(hung)}.Add(s.Context(), want)
 		if err != nil || !slices.Equal(got, want) {
