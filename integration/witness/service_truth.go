@@ -32,6 +32,10 @@ func (s *Service) CheckTruth(struck int, name, cause string) error {
 	return nil
 }
 
+// AllowSlowPublishes makes CheckTruth wait for the server's own deadline. It is for a fault that slows every node alike,
+// during which all of them have to stay ready.
+func (s *Service) AllowSlowPublishes() { s.w.timeout = serviceTimeout }
+
 // failsAt reports whether a node fails to publish to some partition, or to list the topics afterwards.
 func (s *Service) failsAt(node int) bool {
 	var batch []string

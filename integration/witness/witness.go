@@ -71,6 +71,7 @@ func (c *Counts) String() string {
 type Witness struct {
 	options     Options
 	http        *http.Client
+	timeout     time.Duration // of send
 	acks        oracle.Acks
 	liveness    oracle.Liveness
 	subscribers []*subscriber
@@ -84,7 +85,7 @@ type Witness struct {
 }
 
 func newWitness(o Options) *Witness {
-	w := &Witness{options: o, liveness: oracle.Liveness{Patience: o.Patience}}
+	w := &Witness{options: o, timeout: requestTimeout, liveness: oracle.Liveness{Patience: o.Patience}}
 	w.http = &http.Client{Transport: &http.Transport{DialContext: o.Dial, MaxIdleConnsPerHost: 8, DisableCompression: true}}
 	w.running, w.stop = context.WithCancel(context.Background())
 	return w
@@ -202,7 +203,7 @@ func (w *Witness) send(node int, key, method, path, body string) response {
 // sendWithID sends id as the Idempotency-Key, unless it is empty.
 func (w *Witness) sendWithID(node int, key, method, path, body, id string) (r response) {
 	r.node, _ = w.options.Node(node)
-	ctx, cancel := context.WithTimeout(w.running, requestTimeout)
+	ctx, cancel := context.WithTimeout(w.running, w.timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, r.node+path, strings.NewReader(body))
 	if !w.report(err) {

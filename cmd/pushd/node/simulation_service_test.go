@@ -198,7 +198,9 @@ func (s site) serveAt(nodes []int, outage nemesis.Outage, struck int, duration t
 	s.Note("%s: %s", s.name(struck), outage.Name)
 	mend := outage.Strike(s, struck, (struck+1+s.chance.IntN(s.storage))%len(s.machines))
 	end := time.After(duration)
-	if !outage.Slows {
+	if outage.Slows {
+		service.AllowSlowPublishes()
+	} else {
 		service.ExpectPrompt(reactWithin, promptWithin)
 	}
 	time.Sleep(truthWithin)
