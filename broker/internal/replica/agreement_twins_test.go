@@ -23,6 +23,9 @@ type twins struct {
 	skew             time.Duration // of the follower's clock
 	lateStamps       bool          // the follower has restarted without records that its snapshot retains
 
+	// bounds has, by topic, the position that the follower assumed for the last of those records.
+	bounds map[string]uint64
+
 	log      []loggedEntry // the entry of index i is log[i-1]
 	snapshot []byte        // the follower's newest
 	script   []string      // what has happened, for the message of a failure
@@ -35,7 +38,7 @@ type loggedEntry struct {
 }
 
 func newTwins(t *testing.T, seed uint64) *twins {
-	w := &twins{t: t, seed: seed, now: time.Unix(1_800_000_000, 0), skew: time.Hour}
+	w := &twins{t: t, seed: seed, now: time.Unix(1_800_000_000, 0), skew: time.Hour, bounds: map[string]uint64{}}
 	w.leader, w.follower = w.open(0, t.TempDir(), new(time.Duration)), w.open(0, t.TempDir(), &w.skew)
 	w.takeSnapshot()
 	return w
@@ -105,6 +108,9 @@ func (w *twins) restart() {
 	w.skew = -w.skew
 	w.follower = w.open(w.follower.id, w.follower.dir, &w.skew)
 	w.check(w.follower.Restore(bytes.NewReader(w.snapshot), ""))
+	if h := w.follower.hold.Load(); h != nil {
+		maps.Copy(w.bounds, h.unknown)
+	}
 	unindexed := hasUnindexedEvents(w.follower)
 	w.lateStamps = w.lateStamps || w.follower.IsAhead() || unindexed
 	for index := w.follower.entry + 1; index <= uint64(len(w.log)); index++ {
@@ -150,9 +156,27 @@ func (w *twins) compare() {
 	if w.lateStamps { // the log no longer tells when those records were due
 		delete(want, "stamps")
 	}
+	got["topics"] = w.withoutBounds(got["topics"])
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		w.wantEqual(name, got[name], want[name])
 	}
+}
+
+// withoutBounds replaces each upper bound in the description of the follower's topics by the leader's exact position,
+// which went with a removed segment. A bound that is too low remains. One that is too high hides a retained record, which
+// the description of the segments shows.
+func (w *twins) withoutBounds(description string) string {
+	followers, leaders := liveTopics(w.follower), liveTopics(w.leader)
+	for name, bound := range w.bounds {
+		t, exact := followers[name], leaders[name]
+		if t == nil || exact == nil || t.RemovedUpTo != bound || bound < exact.RemovedUpTo {
+			continue
+		}
+		bounded := name + ": " + describeTopic(t)
+		t.RemovedUpTo = exact.RemovedUpTo // of a copy
+		description = strings.Replace(description, bounded, name+": "+describeTopic(t), 1)
+	}
+	return description
 }
 
 // wantEqual reports the first line in which two descriptions differ.
