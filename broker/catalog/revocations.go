@@ -29,6 +29,16 @@ type Revocation struct {
 
 func (r Revocation) expired(now int64) bool { return r.Until != 0 && now >= r.Until+revocationLeeway }
 
+// merge keeps the later cut-off and the later expiry.
+func (r Revocation) merge(old Revocation) Revocation {
+	permanent := r.Until == 0 || old.Until == 0
+	r.Before, r.Until = max(r.Before, old.Before), max(r.Until, old.Until)
+	if permanent {
+		r.Until = 0
+	}
+	return r
+}
+
 func idOrder(a, b Revocation) bool {
 	if a.IsToken != b.IsToken {
 		return b.IsToken
@@ -73,6 +83,18 @@ func (s *Revocations) Find(key Revocation, now time.Time) (r Revocation, ok bool
 		r, ok = s.byID.Get(key)
 	}
 	return r, ok && !r.expired(now.Unix())
+}
+
+// FindAfterAdding returns what Find would return once r is added, whether or not the set already includes r.
+func (s *Revocations) FindAfterAdding(r Revocation, now time.Time) (Revocation, bool) {
+	old, exists := s.Find(r, now)
+	switch {
+	case r.expired(now.Unix()):
+		return old, exists
+	case exists:
+		return r.merge(old), true
+	}
+	return r, true
 }
 
 // Revokes reports whether a token is revoked. issued is its iat, 0 if it has none.
@@ -125,11 +147,7 @@ func (s *Revocations) clone() *Revocations {
 func (s *Revocations) add(r Revocation) {
 	if old, ok := s.byID.Get(r); ok {
 		s.remove(old)
-		permanent := r.Until == 0 || old.Until == 0
-		r.Before, r.Until = max(r.Before, old.Before), max(r.Until, old.Until)
-		if permanent {
-			r.Until = 0
-		}
+		r = r.merge(old)
 	}
 	s.byID.ReplaceOrInsert(r)
 	if r.Until != 0 {

@@ -36,7 +36,8 @@ func TestRevocationsMatchAModelAcrossSnapshots(t *testing.T) {
 			continue
 		}
 		r := Revocation{key.ID, key.IsToken, 1 + chance.Int64N(now), min(1, chance.Int64N(4)) * (now + chance.Int64N(200))}
-		changeRevocations(m, ChangeRevocations{Now: now, Add: []Revocation{r}})
+		added := r
+		changeRevocations(m, ChangeRevocations{Now: now, Add: []Revocation{added}})
 		if r.Before = max(r.Before, old.Before); exists && r.Until != 0 && (old.Until == 0 || old.Until > r.Until) {
 			r.Until = old.Until
 		}
@@ -46,6 +47,11 @@ func TestRevocationsMatchAModelAcrossSnapshots(t *testing.T) {
 		got := all(m.Current().Revocations)
 		if len(got) != len(model) || slices.ContainsFunc(got, func(r Revocation) bool { return model[Revocation{ID: r.ID, IsToken: r.IsToken}] != r }) {
 			t.Fatalf("at %d: got %v, want %v", now, got, model)
+		}
+		for _, set := range []*Revocations{previous, m.Current().Revocations} {
+			if found, ok := set.FindAfterAdding(added, time.Unix(now, 0)); !ok || found != r {
+				t.Fatalf("at %d: after adding %v: got %v and %v, want %v", now, added, found, ok, r)
+			}
 		}
 		if !slices.Equal(all(previous), previousList) {
 			t.Fatalf("at %d: the previous version has changed", now)

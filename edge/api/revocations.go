@@ -71,7 +71,7 @@ func (a revocationsAPI) create(w http.ResponseWriter, r *http.Request) error {
 		return err
 	case batch:
 		return WriteJSON(w, http.StatusCreated, revocationList(stored))
-	case len(stored) == 0: // deleted meanwhile
+	case len(stored) == 0: // expired meanwhile
 		stored = list
 	}
 	return WriteJSON(w, http.StatusCreated, stored[0])

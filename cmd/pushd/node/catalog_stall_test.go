@@ -86,10 +86,19 @@ func TestAFollowerWithAFullDiskRefusesAChange(t *testing.T) {
 func TestAFollowerWhoseDiskHangsDescribesTheRevocationsThatItForwarded(t *testing.T) {
 	onRentedDisks(t, 1, func(s rentedSite) {
 		hung := (s.catalogLeader() + 1) % s.storage
-		s.DelaySyncs(hung, 30*time.Second)
+		store := revocations{n: s.node(hung)}
 		now := time.Now().UTC().Truncate(time.Second)
-		want := []protocol.Revocation{{Subject: "a", Before: now, Until: now.Add(time.Hour)}}
-		got, err := revocations{n: s.node(hung)}.Add(s.Context(), want)
+		hour, day := now.Add(time.Hour), now.Add(24*time.Hour)
+		_, err := store.Add(s.Context(), []protocol.Revocation{{Subject: "again", Before: now.Add(-time.Minute), Until: day}})
+		s.wrong(err)
+
+		s.DelaySyncs(hung, 30*time.Second)
+		got, err := store.Add(s.Context(), []protocol.Revocation{
+			{Subject: "new", Before: now, Until: hour},
+			{Subject: "again", Before: now, Until: hour},
+			{Subject: "expired", Before: now, Until: now.Add(-time.Hour)},
+		})
+		want := []protocol.Revocation{{Subject: "new", Before: now, Until: hour}, {Subject: "again", Before: now, Until: day}}
 		if err != nil || !slices.Equal(got, want) {
 			s.Errorf("got %v and %v, want %v", got, err, want)
 		}

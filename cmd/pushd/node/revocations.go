@@ -88,48 +88,54 @@ func (r revocations) Add(ctx context.Context, list []protocol.Revocation) ([]pro
 	for _, item := range list {
 		change.Add = append(change.Add, storedRevocation(item))
 	}
-	index, err := r.change(ctx, change)
-	if err != nil {
+	if err := r.change(ctx, change); err != nil {
 		return nil, err
 	}
-	current, applied := r.n.catalog.Version()
-	if applied < index { // the change is committed, but this node lags
-		return list, nil
+	// The change is committed, but this node may not have applied it yet.
+	set, now := r.n.catalog.Current().Revocations, r.n.clock.Now()
+	var stored []protocol.Revocation
+	for _, added := range change.Add {
+		if item, ok := set.FindAfterAdding(added, now); ok {
+			stored = append(stored, publicRevocation(item))
+		}
 	}
-	return r.find(current.Revocations, change.Add...), nil
+	return stored, nil
 }
 
 func (r revocations) Delete(ctx context.Context, key protocol.Revocation) error {
-	_, err := r.change(ctx, catalog.ChangeRevocations{Delete: new(storedRevocation(key))})
-	return err
+	return r.change(ctx, catalog.ChangeRevocations{Delete: new(storedRevocation(key))})
 }
 
-func (r revocations) change(ctx context.Context, c catalog.ChangeRevocations) (index uint64, err error) {
+func (r revocations) change(ctx context.Context, c catalog.ChangeRevocations) error {
 	if !r.n.control.Supports(internode.Revocations) {
-		return 0, protocol.UpgradePending.Errorf("revocations need every node to be upgraded; 'pushctl cluster status' shows the versions")
+		return protocol.UpgradePending.Errorf("revocations need every node to be upgraded; 'pushctl cluster status' shows the versions")
 	}
 	now, err := r.ClusterTime()
 	if err != nil {
-		return 0, err
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.n.control.ChangePatience())
 	defer cancel()
 	if c.Delete != nil { // even a rejected command would put a newer format into the log
 		set, err := r.newest(ctx)
 		if err != nil {
-			return 0, err
+			return err
 		}
 		if set == nil {
-			return 0, protocol.NoSuchRevocation.Errorf("there are no revocations")
+			return protocol.NoSuchRevocation.Errorf("there are no revocations")
 		}
 	}
 	c.Now = now.Unix()
-	return r.n.catalog.Change(ctx, c)
+	_, err = r.n.catalog.Change(ctx, c)
+	return err
 }
 
 func (r revocations) Find(ctx context.Context, key protocol.Revocation) ([]protocol.Revocation, error) {
 	set, err := r.newest(ctx)
-	return r.find(set, storedRevocation(key)), err
+	if item, ok := set.Find(storedRevocation(key), r.n.clock.Now()); ok {
+		return []protocol.Revocation{publicRevocation(item)}, err
+	}
+	return nil, err
 }
 
 func (r revocations) List(ctx context.Context, after protocol.Revocation, limit int) (list []protocol.Revocation, err error) {
@@ -148,15 +154,6 @@ func (r revocations) newest(ctx context.Context) (*catalog.Revocations, error) {
 		return nil, err
 	}
 	return r.n.catalog.Current().Revocations, nil
-}
-
-func (r revocations) find(set *catalog.Revocations, keys ...catalog.Revocation) (found []protocol.Revocation) {
-	for _, key := range keys {
-		if item, ok := set.Find(key, r.n.clock.Now()); ok {
-			found = append(found, publicRevocation(item))
-		}
-	}
-	return found
 }
 
 func storedRevocation(r protocol.Revocation) catalog.Revocation {
