@@ -163,13 +163,13 @@ func (w *twins) compare() {
 }
 
 // withoutBounds replaces each upper bound in the description of the follower's topics by the leader's exact position,
-// which went with a removed segment. A bound that is too low remains. One that is too high hides a retained record, which
-// the description of the segments shows.
+// which went with a removed segment. A bound that is too low, or beyond the topic's last event, remains. Any other that is
+// too high hides a retained record, which the description of the segments shows.
 func (w *twins) withoutBounds(description string) string {
 	followers, leaders := liveTopics(w.follower), liveTopics(w.leader)
 	for name, bound := range w.bounds {
 		t, exact := followers[name], leaders[name]
-		if t == nil || exact == nil || t.RemovedUpTo != bound || bound < exact.RemovedUpTo {
+		if t == nil || exact == nil || t.RemovedUpTo != bound || bound < exact.RemovedUpTo || bound > exact.LastPosition {
 			continue
 		}
 		bounded := name + ": " + describeTopic(t)
