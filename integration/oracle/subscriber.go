@@ -12,7 +12,7 @@ const maxLag = time.Second
 
 // Subscriber checks the pages of one subscription, which may start anywhere, add selectors and change nodes:
 //
-//   - every offset is delivered or inside a gap;
+//   - every offset that it is owed is delivered or inside a gap;
 //   - none is delivered twice, or after a gap that covered it;
 //   - a gap covers something that the subscriber missed, with the exceptions that the guide names;
 //   - a gap that covers a delivered event says that its start is unknown;
@@ -57,6 +57,11 @@ func (s *Subscriber) Page(p Page) error {
 	if len(p.Items) > 0 && p.Cursor == s.cursor {
 		return fmt.Errorf("%s returned %d items and the same cursor %s", p.Node, len(p.Items), p.Cursor)
 	}
+	for _, sel := range s.selectors {
+		if sel.settled.IsZero() && (p.UpToDate || len(p.Items) > 0) { // no stored event or gap comes before every start is fixed
+			sel.settled = p.Ended
+		}
+	}
 	for _, it := range p.Items {
 		if err := s.take(it, fmt.Sprintf("%s, after the cursor %s", p.Node, s.cursor)); err != nil {
 			return fmt.Errorf("%s, after the cursor %s: %w", p.Node, s.cursor, err)
@@ -64,11 +69,6 @@ func (s *Subscriber) Page(p Page) error {
 	}
 	if s.cursor = p.Cursor; !p.UpToDate {
 		return nil
-	}
-	for _, sel := range s.selectors {
-		if sel.settled.IsZero() {
-			sel.settled = p.Ended
-		}
 	}
 	if err := s.Missing(p.Began.Add(-maxLag)); err != nil {
 		return fmt.Errorf("%s said up_to_date at the cursor %s: %w", p.Node, p.Cursor, err)
@@ -94,7 +94,7 @@ func (s *Subscriber) take(it Item, where string) error {
 	case it.Gap && !sel.lossy:
 		return fmt.Errorf("got the gap %d-%d of %s, which keeps all its events", it.From, it.To, it.Topic)
 	}
-	if at, known := s.position(sel, it.Topic); known && it.From > at+1 && sel.skipped == nil {
+	if at, known := s.position(sel, it.Topic); known && it.From > at+1 && sel.skipped == nil && !s.mayBeLostEarlier(sel, it) {
 		sel.skipped = fmt.Errorf("offsets %d to %d of %s were neither delivered nor inside a gap (%s)", at+1, it.From-1, it.Topic, where)
 	}
 	t, seen := s.topics[it.Topic]
@@ -124,6 +124,16 @@ func (s *Subscriber) take(it Item, where string) error {
 	}
 	s.topics[it.Topic] = t
 	return nil
+}
+
+// mayBeLostEarlier reports whether all offsets before an item may have been removed before its pattern was subscribed
+// to. That excludes the newest event at that time, which every policy keeps. No gap has to cover such offsets, but one
+// replica may report some of them, while one that lags hides others.
+func (s *Subscriber) mayBeLostEarlier(sel *selector, it Item) bool {
+	if t, seen := s.topics[it.Topic]; seen && t.lastEvent > 0 {
+		return false
+	}
+	return sel.pattern() && it.From <= s.Acks.SentBy(it.Topic, sel.settled)
 }
 
 func (s *Subscriber) selectorOf(topic string) *selector {

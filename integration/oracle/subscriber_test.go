@@ -73,6 +73,39 @@ func TestASubscriberIsOwedEveryOffsetOnce(t *testing.T) {
 	}
 }
 
+func TestOnlyAPatternMaySkipWhatWasLostBeforeItsStart(t *testing.T) {
+	for _, c := range []struct {
+		selector    string
+		began       int // second of the first page
+		pages, want string
+	}{
+		{"t.*", 14, "1-1|4-4 5!", ""},
+		{"t.*", 14, "1-1|4 5!", ""},
+		{"t.*", 14, "1-1|5!", "neither delivered"},
+		{"t.*", 13, "1-1|4-4 5!", "neither delivered"},
+		{"t.*", 14, "1|4-4 5!", "neither delivered"},
+		{"t.*", 14, "1-1|!", "neither delivered"},
+		{"t.a", 14, "1-1|4-4 5!", "neither delivered"},
+	} {
+		s := Subscriber{Acks: acksOf("t.a")}
+		s.Add(c.selector, true)
+		first, second, _ := strings.Cut(c.pages, "|")
+		wantVerdict(t, c, s.Page(pageOf(c.began, first)), "")
+		wantVerdict(t, c, s.Page(pageOf(20, second)), c.want)
+	}
+}
+
+func TestTheFirstItemFixesTheStartOfEveryTopic(t *testing.T) {
+	for page, want := range map[string]string{"3 4 5!": "", "4 5!": "neither delivered"} {
+		s := Subscriber{Acks: acksOf("t.a")}
+		s.Add("t.*", true)
+		first := pageOf(12, "1")
+		first.Items[0].Topic = "t.b"
+		wantVerdict(t, page, s.Page(first), "")
+		wantVerdict(t, page, s.Page(pageOf(20, page)), want)
+	}
+}
+
 func TestTopicsThatKeepEverythingHaveNoGapsAndPagesMoveTheCursor(t *testing.T) {
 	for page, want := range map[string]string{"2": "same cursor", "2-3": "keeps all", "0-0": "keeps all"} {
 		s := Subscriber{Acks: acksOf("t.a")}
