@@ -88,12 +88,25 @@ func (b *Broker) Topics(ctx context.Context, prefix, after string, limit int) (p
 // Readers returns how many readers on this node name a topic.
 func (b *Broker) Readers(topic string) int { return b.hub.Naming(topic) }
 
-// listTopics answers from the replicas here, and asks other nodes for the rest.
-func (b *Broker) listTopics(ctx context.Context, q topicsQuery) ([]protocol.TopicInfo, error) {
-	return routed(ctx, func() ([]protocol.TopicInfo, error) { return listRouted(ctx, b, q) })
+// listTopics answers from the replicas here, and asks other nodes for the rest. It starts again if the leaders have
+// confirmed their positions, but then no replica of a partition answers: its leader may have changed in between.
+func (b *Broker) listTopics(ctx context.Context, q topicsQuery) (list []protocol.TopicInfo, err error) {
+	deadline := time.Now().Add(listPatience)
+	for again := true; again; again = Pause(ctx, retryPause) {
+		current := false
+		list, err = routed(ctx, func() (found []protocol.TopicInfo, err error) {
+			found, current, err = listRouted(ctx, b, q)
+			return found, err
+		})
+		if !current || protocol.CodeOf(err) != protocol.NoLeader || time.Now().After(deadline) {
+			break
+		}
+	}
+	return list, err
 }
 
-func listRouted(ctx context.Context, b *Broker, q topicsQuery) ([]protocol.TopicInfo, error) {
+// listRouted makes one attempt by the current routing table. current is the result of [Broker.awaitListable].
+func listRouted(ctx context.Context, b *Broker, q topicsQuery) (all []protocol.TopicInfo, current bool, err error) {
 	routing := b.catalog.Load().Routing()
 	q.Splits = routing.Splits
 	for id := range uint16(routing.Count()) {
@@ -101,9 +114,9 @@ func listRouted(ctx context.Context, b *Broker, q topicsQuery) ([]protocol.Topic
 			q.Partitions = append(q.Partitions, id)
 		}
 	}
-	current, err := b.awaitListable(ctx, q.Partitions)
+	current, err = b.awaitListable(ctx, q.Partitions)
 	if err != nil {
-		return nil, err
+		return nil, current, err
 	}
 	lists := make([][]protocol.TopicInfo, len(q.Partitions))
 	var asking errgroup.Group
@@ -124,14 +137,14 @@ func listRouted(ctx context.Context, b *Broker, q topicsQuery) ([]protocol.Topic
 		})
 	}
 	if err := cmp.Or(asking.Wait(), stale); err != nil {
-		return nil, err
+		return nil, current, err
 	}
-	all := append([]protocol.TopicInfo{}, slices.Concat(lists...)...)
+	all = append([]protocol.TopicInfo{}, slices.Concat(lists...)...)
 	for i := range all {
 		all[i].Readers = b.Readers(all[i].Topic)
 	}
 	slices.SortFunc(all, func(a, c protocol.TopicInfo) int { return cmp.Compare(a.Topic, c.Topic) })
-	return all, nil
+	return all, current, nil
 }
 
 func (b *Broker) askTopics(ctx context.Context, id uint16, q topicsQuery) ([]protocol.TopicInfo, error) {
