@@ -5,13 +5,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 )
 
 // askReplicas sends a request to the leader, and to the next replica whenever one has failed or takes long: a node that
-// is cut off looks like a slow one. It returns the first answer that can be decoded. Without one, the report of a split
-// takes precedence over other errors, since a replica that lags does not know of it.
+// is cut off looks like a slow one. It returns the first answer that can be decoded.
 func askReplicas[T any](ctx context.Context, b *Broker, partition uint16, method uint8, request []byte, decode func([]byte) (T, error)) (answer T, err error) {
 	type reply struct {
 		answer T
@@ -46,9 +44,7 @@ func askReplicas[T any](ctx context.Context, b *Broker, partition uint16, method
 				return got.answer, nil
 			}
 			waits--
-			if !replica.IsMoved(err) {
-				err = got.err
-			}
+			err = got.err
 		case <-hedge.C:
 		}
 	}

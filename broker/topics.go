@@ -89,20 +89,21 @@ func (b *Broker) Topics(ctx context.Context, prefix, after string, limit int) (p
 func (b *Broker) Readers(topic string) int { return b.hub.Naming(topic) }
 
 // listTopics answers from the replicas here, and asks other nodes for the rest. It starts again if the leaders have
-// confirmed their positions, but then no replica of a partition answers: its leader may have changed in between.
+// confirmed their positions, but then no replica of a partition answers: a leader may have changed in between, or a
+// replica may lag behind a split. A list that may be stale does not, since another attempt could require less.
 func (b *Broker) listTopics(ctx context.Context, q topicsQuery) (list []protocol.TopicInfo, err error) {
-	deadline := time.Now().Add(listPatience)
-	for again := true; again; again = Pause(ctx, retryPause) {
+	deadline := time.Now().Add(publishTimeout)
+	for pause := retryPause; ; pause *= 2 {
 		current := false
 		list, err = routed(ctx, func() (found []protocol.TopicInfo, err error) {
 			found, current, err = listRouted(ctx, b, q)
 			return found, err
 		})
-		if !current || protocol.CodeOf(err) != protocol.NoLeader || time.Now().After(deadline) {
-			break
+		retryable := current && protocol.CodeOf(err) == protocol.NoLeader && ctx.Value(allowStale{}) == nil
+		if !retryable || time.Until(deadline) < pause || !Pause(ctx, pause) {
+			return list, err
 		}
 	}
-	return list, err
 }
 
 // listRouted makes one attempt by the current routing table. current is the result of [Broker.awaitListable].

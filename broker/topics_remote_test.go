@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -49,65 +48,72 @@ func withRefusals(t *testing.T, test func(t *testing.T, edge *fixture, link *dir
 	})
 }
 
-func TestAListOutlastsAMomentInWhichNoReplicaResponds(t *testing.T) {
-	var refused atomic.Int32
-	withRefusals(t, func(t *testing.T, edge *fixture, _ *directPeers) {
-		list, err := edge.Topics(t.Context(), "", "", 10)
-		if err != nil || len(list.Topics) != 1 {
-			t.Errorf("got %+v, %v, want the topic", list, err)
-		}
-	}, func(*directPeers, string) error {
-		if refused.Add(1) > 2 {
-			return nil
-		}
-		return subscriber.NoReplicaError(0)
-	})
-}
-
-func TestAListFailsInTimeIfItsLeaderDoesNotReturn(t *testing.T) {
-	for _, stale := range []bool{false, true} {
+func TestAListWaitsUntilAReplicaAnswers(t *testing.T) {
+	const outage = 3 * time.Second
+	for name, ofLeader := range map[string]error{
+		"the leader is replaced":           ErrUnreachable,
+		"the follower lags behind a split": replica.MovedError(0),
+	} {
+		var began time.Time
 		withRefusals(t, func(t *testing.T, edge *fixture, _ *directPeers) {
-			ctx, within := t.Context(), listPatience+time.Second
-			if stale {
-				ctx, within = AllowStale(ctx), time.Second
+			began = time.Now()
+			list, err := edge.Topics(t.Context(), "", "", 10)
+			if err != nil || len(list.Topics) != 1 {
+				t.Errorf("%s: got %+v, %v, want the topic", name, list, err)
 			}
-			began := time.Now()
-			_, err := edge.Topics(ctx, "", "", 10)
-			if took := time.Since(began); protocol.CodeOf(err) != protocol.NoLeader || took > within {
-				t.Errorf("stale %t: got %v after %v, want %s within %v", stale, err, took, protocol.NoLeader, within)
+		}, func(_ *directPeers, node string) error {
+			switch {
+			case node == "follower":
+				return subscriber.NoReplicaError(0)
+			case time.Since(began) < outage:
+				return ofLeader
 			}
-		}, func(link *directPeers, _ string) error {
-			link.cut.Store(true)
-			return ErrUnreachable
+			return nil
 		})
 	}
 }
 
-func TestAListThatNoReplicaAnswersEndsWithTheirError(t *testing.T) {
-	for refusal, within := range map[*protocol.Error]time.Duration{
-		subscriber.NoReplicaError(0):                            listPatience + time.Second,
-		protocol.BadRequest.Errorf("topics: malformed request"): 0,
-	} {
-		withRefusals(t, func(t *testing.T, edge *fixture, _ *directPeers) {
-			began := time.Now()
-			_, err := edge.Topics(t.Context(), "", "", 10)
-			if took := time.Since(began); !errors.Is(err, refusal) || took > within {
-				t.Errorf("got %v after %v, want %v within %v", err, took, refusal, within)
-			}
-		}, func(*directPeers, string) error { return refusal })
-	}
+func TestAListFailsInTimeIfItsLeaderDoesNotReturn(t *testing.T) {
+	withRefusals(t, func(t *testing.T, edge *fixture, _ *directPeers) {
+		began, within := time.Now(), listPatience+time.Second
+		_, err := edge.Topics(t.Context(), "", "", 10)
+		if took := time.Since(began); protocol.CodeOf(err) != protocol.NoLeader || took > within {
+			t.Errorf("got %v after %v, want %s within %v", err, took, protocol.NoLeader, within)
+		}
+	}, func(link *directPeers, _ string) error {
+		link.cut.Store(true)
+		return ErrUnreachable
+	})
 }
 
-func TestALaggingReplicaDoesNotHideASplit(t *testing.T) {
-	withRefusals(t, func(t *testing.T, edge *fixture, _ *directPeers) {
-		_, err := edge.askTopics(t.Context(), 0, topicsQuery{Limit: 1})
-		if !replica.IsMoved(err) {
-			t.Errorf("got %v, want the split, for which a list waits", err)
-		}
-	}, func(_ *directPeers, node string) error {
-		if node == "follower" {
-			return subscriber.NoReplicaError(0)
-		}
-		return replica.MovedError(0)
-	})
+func TestAListThatNoReplicaAnswersEndsWithTheirError(t *testing.T) {
+	for name, c := range map[string]struct {
+		refusal  error
+		stale    bool
+		attempts int32
+	}{
+		"no replica":      {subscriber.NoReplicaError(0), false, 9},
+		"a stale list":    {subscriber.NoReplicaError(0), true, 1},
+		"a wrong request": {protocol.BadRequest.Errorf("topics: malformed request"), false, 1},
+	} {
+		var attempts atomic.Int32
+		withRefusals(t, func(t *testing.T, edge *fixture, _ *directPeers) {
+			ctx, began := t.Context(), time.Now()
+			if c.stale {
+				ctx = AllowStale(ctx)
+			}
+			_, err := edge.Topics(ctx, "", "", 10)
+			if err == nil || err.Error() != c.refusal.Error() {
+				t.Errorf("%s: got %v, want %v", name, err, c.refusal)
+			}
+			if took := time.Since(began); attempts.Load() != c.attempts || took > publishTimeout {
+				t.Errorf("%s: got %d attempts in %v, want %d within %v", name, attempts.Load(), took, c.attempts, publishTimeout)
+			}
+		}, func(_ *directPeers, node string) error {
+			if node == "follower" {
+				attempts.Add(1)
+			}
+			return c.refusal
+		})
+	}
 }
