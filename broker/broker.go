@@ -183,8 +183,11 @@ func newBroker(o Options) *Broker {
 		Read: func(ctx context.Context, id uint16, request []byte) (subscriber.Response, error) {
 			return askReplicas(ctx, b, id, MethodRead, request, subscriber.DecodeResponse)
 		},
-		Topic: func(ctx context.Context, name string) (protocol.TopicInfo, error) {
-			return b.describeTopic(AllowStale(ctx), name, false)
+		Topic: func(ctx context.Context, name string, current bool) (protocol.TopicInfo, error) {
+			if !current {
+				ctx = AllowStale(ctx)
+			}
+			return b.describeTopic(ctx, name, false)
 		},
 	})
 	return b

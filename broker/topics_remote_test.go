@@ -117,3 +117,18 @@ func TestAListThatNoReplicaAnswersEndsWithTheirError(t *testing.T) {
 		})
 	}
 }
+
+func TestABackwardPageWaitsUntilAReplicaAnswers(t *testing.T) {
+	var attempts atomic.Int32
+	withRefusals(t, func(t *testing.T, edge *fixture, _ *directPeers) {
+		page, err := edge.subscribe("latest", "a").Before(t.Context(), Boundary{Offset: 2}, 10)
+		if err != nil || len(page.Items) != 1 || !page.UpToDate {
+			t.Errorf("got %+v, %v, want the event, and up to date", page, err)
+		}
+	}, func(*directPeers, string) error {
+		if attempts.Add(1) > 2 {
+			return nil
+		}
+		return subscriber.NoReplicaError(0)
+	})
+}

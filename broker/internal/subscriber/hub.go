@@ -34,8 +34,8 @@ type Node struct {
 	Leads   func(partition uint16) bool
 	// Read sends a request for [Hub.ServeRead] to the partition's other replicas, and returns the first response.
 	Read func(ctx context.Context, partition uint16, request []byte) (Response, error)
-	// Topic describes a topic as this node has it, current or not.
-	Topic func(ctx context.Context, name string) (protocol.TopicInfo, error)
+	// Topic describes a topic. Unless current is set, it may lack what was acknowledged before the call.
+	Topic func(ctx context.Context, name string, current bool) (protocol.TopicInfo, error)
 }
 
 // Hub holds the subscriptions of one node. Any goroutine may use it.

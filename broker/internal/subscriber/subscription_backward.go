@@ -47,7 +47,7 @@ func (s *Subscription) Before(ctx context.Context, at Boundary, limit int) (Batc
 	defer cancel()
 	name := s.selectors[0].String()
 	current := s.hub.AwaitAcked(ctx, []uint16{s.hub.node.Catalog().PartitionOf(name)})
-	info, err := s.hub.node.Topic(ctx, name)
+	info, err := s.hub.node.Topic(ctx, name, current)
 	if protocol.CodeOf(err) == protocol.NoSuchTopic {
 		info = protocol.TopicInfo{Topic: name, FirstOffset: 1}
 	} else if err != nil {
