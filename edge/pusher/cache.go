@@ -16,12 +16,9 @@ func (s *Service) cached(ctx context.Context, topic string) (last *protocol.Even
 		return nil, "", err
 	}
 	defer reader.Close()
-	batch, err := reader.Poll(ctx, protocol.DefaultPageEvents)
+	batch, err := pollCache(ctx, reader, topic)
 	if err != nil {
 		return nil, "", err
-	}
-	if len(batch.Items) == 0 && !batch.UpToDate {
-		return nil, "", protocol.NoLeader.Errorf("the cache of channel %s is temporarily unavailable; retry", protocol.Quote(channelOf(topic)))
 	}
 	for _, item := range batch.Items {
 		if e := item.Event; e != nil && !isReserved(e.Type) && s.timeToLive(&e.Event) > 0 {
@@ -29,6 +26,19 @@ func (s *Service) cached(ctx context.Context, topic string) (last *protocol.Even
 		}
 	}
 	return last, batch.Cursor, nil
+}
+
+// pollCache polls until a page has items or is up to date. An empty cache is certain only once a leader has confirmed it.
+func pollCache(ctx context.Context, reader *broker.Subscription, topic string) (broker.Batch, error) {
+	waiting, cancel := context.WithTimeout(ctx, cachePatience)
+	defer cancel()
+	for again := true; again; again = broker.Pause(waiting, cachePause) {
+		batch, err := reader.Poll(ctx, protocol.DefaultPageEvents)
+		if err != nil || len(batch.Items) > 0 || batch.UpToDate {
+			return batch, err
+		}
+	}
+	return broker.Batch{}, protocol.NoLeader.Errorf("the cache of channel %s is temporarily unavailable; retry", protocol.Quote(channelOf(topic)))
 }
 
 func (s *Service) timeToLive(e *protocol.Event) time.Duration {

@@ -30,6 +30,9 @@ const (
 	rollCallTimeout    = 250 * time.Millisecond
 	rollCallPause      = 5 * time.Millisecond
 
+	cachePatience = 4 * time.Second // for a leader to confirm an empty cache; it covers an election
+	cachePause    = 200 * time.Millisecond
+
 	oldestProtocol = 5 // the Java and Android SDKs
 	newestProtocol = 7
 
