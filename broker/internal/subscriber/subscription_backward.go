@@ -46,8 +46,10 @@ func (s *Subscription) Before(ctx context.Context, at Boundary, limit int) (Batc
 	ctx, cancel := context.WithTimeout(ctx, backwardTimeout)
 	defer cancel()
 	name := s.selectors[0].String()
-	current := s.hub.AwaitAcked(ctx, []uint16{s.hub.node.Catalog().PartitionOf(name)})
-	info, err := s.hub.node.Topic(ctx, name, current)
+	partition := s.hub.node.Catalog().PartitionOf(name)
+	current := s.hub.AwaitAcked(ctx, []uint16{partition})
+	remote := s.hub.node.Local(partition) == nil // a replica here is current already, but another node's may lag
+	info, err := s.hub.node.Topic(ctx, name, current && remote)
 	if protocol.CodeOf(err) == protocol.NoSuchTopic {
 		info = protocol.TopicInfo{Topic: name, FirstOffset: 1}
 	} else if err != nil {
