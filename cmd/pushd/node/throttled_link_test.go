@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -17,14 +18,17 @@ const (
 
 // onThrottledLinks runs a test on three storage nodes that lead one partition each, and an edge node.
 func onThrottledLinks(t *testing.T, test func(s rentedSite)) {
-	inSim(t, func(_ *testing.T, world *sim) {
-		s := rentedSite{site: site{world, simFounders}}
-		s.edges, s.partitions = true, simFounders
-		s.found()
-		s.start(simFounders)
-		s.within(time.Minute, "evenly spread leaders", func() bool { return s.whole() && s.evenlyLed() })
-		test(s)
-	})
+	inSim(t, func(_ *testing.T, world *sim) { test(foundEvenlyLed(world)) })
+}
+
+// foundEvenlyLed starts the nodes of [onThrottledLinks].
+func foundEvenlyLed(world *sim) rentedSite {
+	s := rentedSite{site: site{world, simFounders}}
+	s.edges, s.partitions = true, simFounders
+	s.found()
+	s.start(simFounders)
+	s.within(time.Minute, "evenly spread leaders", func() bool { return s.whole() && s.evenlyLed() })
+	return s
 }
 
 func (s rentedSite) evenlyLed() bool {
@@ -49,7 +53,7 @@ func (s rentedSite) flood(topics ...string) (stop func() time.Duration) {
 			for _, topic := range topics {
 				wg.Go(func() {
 					sent, event := time.Since(began), newEvent(topic, fmt.Sprint(began.UnixNano(), "-", n))
-					event.Event.Data = make([]byte, throttledRate/4)
+					event.Event.Data = bytes.Repeat([]byte("x"), throttledRate/4)
 					if _, err := edge.broker.Publish(s.Context(), &event); err != nil {
 						mu.Lock()
 						defer mu.Unlock()

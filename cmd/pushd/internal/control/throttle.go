@@ -60,6 +60,7 @@ func (b backlog) next(g *raftstore.Group, self string) backlog {
 type throttleWatch struct {
 	n          *Controller
 	throttled  atomic.Bool               // it has given up its leaderships, and is handed none
+	comparing  atomic.Bool               // see compare
 	restsUntil atomic.Pointer[time.Time] // see rest; only run changes it
 }
 
@@ -73,9 +74,7 @@ func (w *throttleWatch) run(ctx context.Context) {
 		switch {
 		case late != nil:
 			clear(backlogs)
-			if w.n.hasSlowestLink(ctx, late) {
-				w.stepBack()
-			}
+			w.compare(ctx, late)
 		case w.throttled.Load() && !w.rests() && time.Since(retested) >= retestEvery:
 			w.retest(ctx)
 			retested = time.Now()
@@ -108,6 +107,16 @@ func (w *throttleWatch) look(before map[*raftstore.Group]backlog) (after map[*ra
 	return after, late
 }
 
+// compare steps back if a group's other voters have much faster links. Meanwhile this node rests, so that two nodes cannot each
+// count on the other to lead.
+func (w *throttleWatch) compare(ctx context.Context, g *raftstore.Group) {
+	w.comparing.Store(true)
+	defer w.comparing.Store(false)
+	if w.n.hasSlowestLink(ctx, g) {
+		w.stepBack()
+	}
+}
+
 // stepBack gives up every group that can elect another leader. A transfer would wait behind the entries that fill the link.
 func (w *throttleWatch) stepBack() {
 	w.rest(throttledRest)
@@ -130,6 +139,9 @@ func (w *throttleWatch) rest(d time.Duration) {
 }
 
 func (w *throttleWatch) rests() bool {
+	if w.comparing.Load() { // first, since a comparison can end by setting restsUntil
+		return true
+	}
 	until := w.restsUntil.Load()
 	return until != nil && time.Now().Before(*until)
 }

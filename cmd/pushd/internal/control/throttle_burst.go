@@ -43,8 +43,10 @@ func (n *Controller) hasSlowestLink(ctx context.Context, g *raftstore.Group) boo
 	if !isQuorum(g, func(id string) bool { return slices.Contains(better, id) }) {
 		return false
 	}
-	// A busy process is as slow to call itself, which takes no link.
-	return !n.carries(ctx, slices.Max(better), slowBurst) && n.carries(ctx, n.dir.NodeID, fastBurst)
+	better = slices.DeleteFunc(better, func(id string) bool { return id == "" }) // a quorum without this node has at least two
+	// A busy process is as slow to call itself, which takes no link. A pause of this node or of a follower fails one measurement,
+	// but not a later one to another follower.
+	return !n.carries(ctx, better[0], slowBurst) && n.carries(ctx, n.dir.NodeID, fastBurst) && !n.carries(ctx, better[1], slowBurst)
 }
 
 // leadsBetter asks a follower whether it has a fast link to another, and a disk that keeps up. It asks again after
