@@ -65,13 +65,13 @@ func TestAnInterruptedMeasurementIsNoVerdict(t *testing.T) {
 					world.net.Pause(host(i))
 					time.AfterFunc(c.pause, func() { world.net.Resume(host(i)) })
 				}
-				var interrupted atomic.Bool
+				var began, interrupted atomic.Bool
 				world.watchBursts(func(from, to, _ int) {
-					if interrupted.Load() {
+					if !began.Load() || interrupted.Load() {
 						return
 					}
+					world.net.Heal()
 					if from != 0 {
-						world.net.Heal()
 						return
 					}
 					interrupted.Store(true)
@@ -87,6 +87,7 @@ func TestAnInterruptedMeasurementIsNoVerdict(t *testing.T) {
 				s.within(3*time.Minute, "the leader's own measurement", func() bool {
 					s.within(time.Minute, "evenly spread leaders", s.evenlyLed)
 					s.net.Throttle(host(0), throttledRate)
+					began.Store(true)
 					defer s.flood(s.topicLedBy(0))()
 					s.wantNoVerdictFor(15 * time.Second)
 					return interrupted.Load()
@@ -107,11 +108,13 @@ func TestTwoOfThreeNodesNeverStandAsideTogether(t *testing.T) {
 	inSim(t, func(t *testing.T, s *sim) {
 		var mu sync.Mutex // guards slowUntil
 		var slowUntil [simFounders]time.Time
+		var slowed atomic.Bool
 		s.watchBursts(func(from, _, size int) {
 			mu.Lock()
 			slowFor := time.Until(slowUntil[from])
 			if size >= largestBurst {
 				slowFor, slowUntil[from] = 0, time.Now().Add(1500*time.Millisecond)
+				slowed.Store(true)
 			}
 			mu.Unlock()
 			time.Sleep(slowFor)
@@ -121,7 +124,11 @@ func TestTwoOfThreeNodesNeverStandAsideTogether(t *testing.T) {
 		for i := range simFounders {
 			s.net.Degrade(host(i), 0, time.Millisecond)
 		}
-		for round := range 20 {
+		const rounds = 20
+		for round := 0; round < rounds || !slowed.Load(); round++ {
+			if round == 10*rounds {
+				t.Fatal("no node has measured its link")
+			}
 			<-s.pauseAll(0)
 			time.Sleep(4 * time.Second)
 			aside := slices.DeleteFunc(s.up(), func(i int) bool { return !s.node(i).probe().Report().Throttled })

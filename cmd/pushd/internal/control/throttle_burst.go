@@ -43,10 +43,11 @@ func (n *Controller) hasSlowestLink(ctx context.Context, g *raftstore.Group) boo
 	if !isQuorum(g, func(id string) bool { return slices.Contains(better, id) }) {
 		return false
 	}
-	better = slices.DeleteFunc(better, func(id string) bool { return id == "" }) // a quorum without this node has at least two
+	better = slices.DeleteFunc(better, func(id string) bool { return id == "" })
+	first, last := better[0], better[len(better)-1]
 	// A busy process is as slow to call itself, which takes no link. A pause of this node or of a follower fails one measurement,
 	// but not a later one to another follower.
-	return !n.carries(ctx, better[0], slowBurst) && n.carries(ctx, n.dir.NodeID, fastBurst) && !n.carries(ctx, better[1], slowBurst)
+	return !n.carries(ctx, first, slowBurst) && n.carries(ctx, n.dir.NodeID, fastBurst) && !n.carries(ctx, last, slowBurst)
 }
 
 // leadsBetter asks a follower whether it has a fast link to another, and a disk that keeps up. It asks again after
@@ -70,7 +71,7 @@ func (n *Controller) leadsBetter(ctx context.Context, id, other string) bool {
 func (n *Controller) linkReport(ctx context.Context, to string) report {
 	r := n.briefReport()
 	probesFail := n.reach.failures(n.dir.NodeID, to) > 0 || n.reach.failures(to, n.dir.NodeID) > 0
-	if n.throttle.rests() || probesFail || r.NoRoom || r.stall().Slow() {
+	if n.throttle.rests() || n.throttle.throttled.Load() || probesFail || r.NoRoom || r.stall().Slow() {
 		return r
 	}
 	r.FastLink = n.carries(ctx, to, fastBurst)
