@@ -18,6 +18,7 @@ const (
 	heldEvents  = 120            // of a backlog without a burst
 	heldTopics  = 6
 	trimsWithin = 2 * time.Second // retention has removed what it is going to
+	savesWithin = time.Second     // a leader has replicated a webhook's progress, which waits for up to 250 ms
 )
 
 // heldHistory gives webhooks and consumers a backlog, on simulated nodes or on processes.
@@ -118,6 +119,7 @@ func (h *heldHistory) wantFinished(age time.Duration) map[string]int {
 		}
 		deadLetters[holder.Name] = n
 	}
+	time.Sleep(savesWithin) // or a kill would add delivered events to the next backlog, with the age of both stops
 	return deadLetters
 }
 
