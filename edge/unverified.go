@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/edge/api"
-	"github.com/pushd/pushd/edge/http1"
 	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/protocol"
@@ -71,12 +70,14 @@ func (b *unverifiedBody) SenderVerified() {
 	}
 }
 
-// dropBody discards the body of a refused request. With net/http that keeps a stream open, for anybody who asks.
+// dropBody discards the body of a request that net/http serves, before its refusal. That keeps a stream open, for
+// anybody who asks. A loop needs none of this: it sends the response at once, and discards the body afterwards.
 func (s *Server) dropBody(w http.ResponseWriter, r *http.Request) {
-	if _, onLoop := w.(*http1.Response); onLoop {
-		return // the loop discards it after the response
+	stream, ok := w.(*meteredStream)
+	if !ok {
+		return
 	}
-	if stream, ok := w.(*meteredStream); ok && r.ContentLength != 0 {
+	if r.ContentLength != 0 {
 		stream.refund()
 		hold := s.loops.Memory.Unverified.Hold(func() { _ = stream.Close() })
 		defer hold.Release()
