@@ -58,7 +58,7 @@ type streamOpener func(r *route, ctx context.Context) (next func() (uint64, erro
 
 var errDrained = errors.New("the node asks its clients to reconnect")
 
-// route is a way to a node, over HTTP/1.1.
+// route is a way to a node, over HTTP/1.1. Its requests carry the server's token, if there is one.
 type route struct {
 	name     string
 	server   *harness.Process
@@ -72,12 +72,20 @@ func newRoute(name string, server *harness.Process, endpoint *harness.Receiver) 
 	return &route{name, server, transport, endpoint}
 }
 
+func (r *route) credential() http.Header {
+	if r.server.Token == "" {
+		return http.Header{}
+	}
+	return http.Header{"Authorization": {"Bearer " + r.server.Token}}
+}
+
 // open returns the body of a successful response. header has names and values.
 func (r *route) open(ctx context.Context, method, path, body string, header ...string) (io.ReadCloser, error) {
 	request, err := http.NewRequestWithContext(ctx, method, r.server.URL(path), strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
+	request.Header = r.credential()
 	for pair := range slices.Chunk(header, 2) {
 		request.Header.Set(pair[0], pair[1])
 	}
@@ -110,6 +118,30 @@ func (r *route) publish(ctx context.Context, topic, data string) error {
 func publishing(topic string, size int) func(*route, context.Context) error {
 	data := strings.Repeat("x", size)
 	return func(r *route, ctx context.Context) error { return r.publish(ctx, topic, data) }
+}
+
+// uploadWithBadToken wants the refusal before it sends the body, as on a slow link. It speaks HTTP/2 where it can.
+func (r *route) uploadWithBadToken(ctx context.Context) error {
+	body, _ := io.Pipe()
+	context.AfterFunc(ctx, func() { _ = body.Close() })
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, r.server.URL("/v1/topics/feed/events"), body)
+	if err != nil {
+		return err
+	}
+	request.ContentLength = 900_000
+	request.Header.Set("Authorization", "Bearer outdated")
+	transport := &http.Transport{TLSClientConfig: r.server.Trust.Clone(), ForceAttemptHTTP2: true}
+	defer transport.CloseIdleConnections()
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	_ = body.Close() // closing the response waits for the reader of this
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusUnauthorized {
+		return fmt.Errorf("got %s, want 401", response.Status)
+	}
+	return nil
 }
 
 func getting(path, want string, header ...string) func(*route, context.Context) error {
@@ -168,7 +200,7 @@ func (r *route) openSSE(ctx context.Context) (func() (uint64, error), error) {
 }
 
 func (r *route) openSocket(ctx context.Context) (func() (uint64, error), error) {
-	dialer := ws.Dialer{Protocols: []string{wire.SubprotocolJSON}, TLSConfig: r.server.Trust}
+	dialer := ws.Dialer{Protocols: []string{wire.SubprotocolJSON}, TLSConfig: r.server.Trust, Header: ws.HandshakeHeaderHTTP(r.credential())}
 	conn, buffered, _, err := dialer.Dial(ctx, "ws"+strings.TrimPrefix(r.server.URL(newestNews), "http"))
 	if err != nil {
 		return nil, err

@@ -31,6 +31,7 @@ type condition struct {
 	name    string
 	sizes   []int            // of the cluster
 	flags   []string         // of every node
+	hasKeys bool             // the nodes require a token, which the clients have
 	clients []ordinaryClient // beside the usual ones
 
 	begin  func(*trial) // optional: before clients arrive
@@ -42,6 +43,10 @@ var (
 	bothSizes   = []int{1, 3}
 	smallBudget = []string{"--max-client-memory", fmt.Sprint(clientMemory)}
 	largeEvents = ordinaryClient{"feed of large events", 1, 50 * time.Millisecond, publishing("feed", 200_000)}
+	uploaders   = []ordinaryClient{
+		{"large publish", 1, 500 * time.Millisecond, publishing("feed", 200_000)},
+		{"refused upload", 1, time.Second, (*route).uploadWithBadToken},
+	}
 )
 
 var conditions = []condition{
@@ -50,6 +55,7 @@ var conditions = []condition{
 	{name: "clients that never read a script", sizes: bothSizes, last: neverReading("/pushd.js")},
 	{name: "clients that never read the guide", sizes: []int{1}, last: neverReading("/openapi.json")},
 	{name: "clients that never read events", sizes: bothSizes, begin: storeLargePage, last: neverReading("/v1/topics/page/events")},
+	{name: "unfinished uploads without credentials", sizes: bothSizes, hasKeys: true, clients: uploaders, last: neverFinishing},
 	{name: "nearly full disks", sizes: bothSizes, clients: []ordinaryClient{largeEvents}, begin: fillDisks, last: lasting(25 * time.Second)},
 	{name: "all disks slow", sizes: bothSizes, last: func(s *trial) { slowDown(s.syncs) }},
 	{name: "another node's disk slow", sizes: []int{3}, last: func(s *trial) { slowDown(s.syncs[1:2]) }},
@@ -105,15 +111,34 @@ func neverReading(path string) func(*trial) {
 		for range withHTTP1 {
 			pending[dial(s.nodes[0], "http/1.1")] = bytes.Repeat([]byte("GET "+path+" HTTP/1.1\r\nHost: node\r\n\r\n"), requests)
 		}
-		for conn, text := range pending {
-			_, _ = conn.Write(text) // the node may close these
-		}
-		time.Sleep(6 * time.Second)
-		for conn := range pending {
-			_ = conn.Close()
-		}
-		time.Sleep(2 * time.Second)
+		sendAndLinger(pending)
 	}
+}
+
+// neverFinishing has HTTP/2 connections without a credential begin publishes whose bodies never arrive. Some
+// connections have many of them, and many have a few.
+func neverFinishing(s *trial) {
+	head := []string{":method", "POST", ":scheme", "https", ":authority", "node", ":path", "/v1/topics/news/events", "content-length", "900000"}
+	pending := map[net.Conn][]byte{}
+	for connections, requests := range map[int]int{200: 125, 800: 6} {
+		text := http2Requests(slices.Repeat([][]string{head}, requests), false)
+		for range connections {
+			pending[dial(s.nodes[0], "h2")] = text
+		}
+	}
+	sendAndLinger(pending)
+}
+
+// sendAndLinger writes to each connection, reads nothing, and closes all after a while.
+func sendAndLinger(pending map[net.Conn][]byte) {
+	for conn, text := range pending {
+		_, _ = conn.Write(text) // the node may close these
+	}
+	time.Sleep(6 * time.Second)
+	for conn := range pending {
+		_ = conn.Close()
+	}
+	time.Sleep(2 * time.Second)
 }
 
 // dial connects to a node until the test ends.
@@ -131,18 +156,27 @@ func dial(p *harness.Process, protocol string) net.Conn {
 // requestsWithoutWindow returns the start of an HTTP/2 connection on which the node can send no response body. Its n
 // requests take the paths in turn.
 func requestsWithoutWindow(paths []string, coding string, n int) []byte {
+	var heads [][]string
+	for i := range n {
+		heads = append(heads, []string{":method", "GET", ":scheme", "https", ":authority", "node", ":path", paths[i%len(paths)], "accept-encoding", coding})
+	}
+	return http2Requests(heads, true, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0})
+}
+
+// http2Requests returns the start of an HTTP/2 connection with a request for each list of names and values. Unless they
+// are complete, the requests announce a body.
+func http2Requests(heads [][]string, complete bool, settings ...http2.Setting) []byte {
 	out := bytes.NewBufferString(http2.ClientPreface)
 	frames := http2.NewFramer(out, nil)
-	_ = frames.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0})
+	_ = frames.WriteSettings(settings...)
 	var block bytes.Buffer
 	fields := hpack.NewEncoder(&block)
-	for i := range n {
+	for i, head := range heads {
 		block.Reset()
-		head := []string{":method", "GET", ":scheme", "https", ":authority", "node", ":path", paths[i%len(paths)], "accept-encoding", coding}
 		for field := range slices.Chunk(head, 2) {
 			_ = fields.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]})
 		}
-		_ = frames.WriteHeaders(http2.HeadersFrameParam{StreamID: uint32(2*i + 1), BlockFragment: block.Bytes(), EndStream: true, EndHeaders: true})
+		_ = frames.WriteHeaders(http2.HeadersFrameParam{StreamID: uint32(2*i + 1), BlockFragment: block.Bytes(), EndStream: complete, EndHeaders: true})
 	}
 	return out.Bytes()
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -99,10 +100,17 @@ func startTrial(t *testing.T, program string, c condition, size int) *trial {
 		dirs = append(dirs, disks.Small(t, diskMiB))
 		s.syncs = append(s.syncs, &lag.Syncs{})
 	}
-	s.nodes = harness.NewNodes(t, size, slices.Concat(harness.OpenFlags, c.flags)...)
+	flags, token := slices.Concat(harness.OpenFlags, c.flags), ""
+	if c.hasKeys {
+		key := filepath.Join(t.TempDir(), "auth.key")
+		harness.MustRun(t, "keygen", key)
+		token = harness.MustRun(t, "token", "--key-file", key, "--cap", "**=*", "--cap", "$**=*")
+		flags = append(flags, "--auth-hs256-key-file", key)
+	}
+	s.nodes = harness.NewNodes(t, size, flags...)
 	authority := harness.UseTLS(t, s.nodes...)
 	for i, p := range s.nodes {
-		p.Program, p.Dir = program, dirs[i]
+		p.Program, p.Dir, p.Token = program, dirs[i], token
 		p.Run = func(cmd *exec.Cmd) error {
 			cmd.Env = append(os.Environ(), goMemLimit, "PUSHD_MINCORE=1") // as without the filter that delays syncs
 			return s.syncs[i].Start(cmd)
@@ -112,6 +120,7 @@ func startTrial(t *testing.T, program string, c condition, size int) *trial {
 
 	p, caddy := s.nodes[0], harness.NewNode(t, "caddy")
 	proxy.Serve(caddy, fmt.Sprintf(caddyfile, caddy.Client, p.Client, authority), "run", "--adapter", "caddyfile", "--config")
+	caddy.Token = token
 	s.routes = []*route{newRoute("directly", p, s.endpoint), newRoute("through Caddy", caddy, s.endpoint)}
 	p.Register(s.endpoint, `"topics":["orders.*"]`)
 	p.Put("/v1/consumers/jobs", `{"topics":["jobs"]}`)
