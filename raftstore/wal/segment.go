@@ -39,6 +39,12 @@ type segment struct {
 
 func segmentName(number uint64) string { return fmt.Sprintf("%016x%s", number, segmentSuffix) }
 
+// IsSegmentName reports whether the log takes a file of its directory for a segment. It ignores files with other names.
+func IsSegmentName(name string) bool {
+	_, ok := parseSegmentName(name)
+	return ok
+}
+
 func parseSegmentName(name string) (uint64, bool) {
 	hex, ok := strings.CutSuffix(name, segmentSuffix)
 	if !ok || len(hex) != 16 {

@@ -7,18 +7,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
+
+	"github.com/pushd/pushd/raftstore/wal"
 )
 
 // The layout of a data directory.
 const (
-	identityFile  = "node.json"
-	logDir        = "wal"
-	snapshotDir   = "raft"
-	eventDir      = "part"
-	segmentSuffix = ".wal" // the names of segments sort by age
+	identityFile = "node.json"
+	logDir       = "wal"
+	snapshotDir  = "raft"
+	eventDir     = "part"
 )
 
 // Watch knows the files of one data directory. It is not safe for concurrent use.
@@ -107,11 +107,11 @@ func (w *Watch) advanceSegment() bool {
 	if err != nil {
 		return false
 	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !strings.HasSuffix(e.Name(), segmentSuffix) })
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !wal.IsSegmentName(e.Name()) })
 	if len(entries) == 0 {
 		return true
 	}
-	newest := filepath.Join(dir, entries[len(entries)-1].Name())
+	newest := filepath.Join(dir, entries[len(entries)-1].Name()) // the names of segments sort by age
 	if w.segment != nil && newest <= w.segment.Name() {
 		return true
 	}

@@ -41,7 +41,7 @@ func pause() error { return nil }
 // watchThrough returns what a watch of path reports during the steps, or within two seconds of the last.
 func watchThrough(t *testing.T, path string, changes steps) (lost string) {
 	t.Chdir(t.TempDir())
-	for _, file := range []string{"node.json", "LOCK", "peers.json", "wal/01.wal", "wal/02.wal", "part/0/events"} {
+	for _, file := range []string{"node.json", "LOCK", "peers.json", "wal/0000000000000001.wal", "wal/0000000000000002.wal", "part/0/events"} {
 		testfile.Save(t, "home/data/"+file, "")
 	}
 	if err := errors.Join(os.MkdirAll("home/data/raft/0", 0o700), os.Symlink("data", "home/link"), os.Chdir("home")); err != nil {
@@ -80,9 +80,10 @@ func TestDataThatTheNextStartWouldNotFindIsLost(t *testing.T) {
 		"linked to a copy":      {"link", steps{copyDir("data", "copy"), together(remove("link"), link("copy", "link"))}, "link"},
 		"the identity":          {"data", steps{remove("data/node.json")}, "data/node.json"},
 		"the log":               {"data", steps{remove("data/wal")}, "data/wal"},
-		"the log's segments":    {"data", steps{together(remove("data/wal/01.wal"), remove("data/wal/02.wal"))}, "data/wal/02.wal"},
-		"a new segment":         {"data", steps{write("data/wal/03.wal"), remove("data/wal/03.wal")}, "data/wal/03.wal"},
-		"a restored segment":    {"data", steps{write("backup"), rename("backup", "data/wal/02.wal")}, "data/wal/02.wal"},
+		"the log's segments":    {"data", steps{together(remove("data/wal/0000000000000001.wal"), remove("data/wal/0000000000000002.wal"))}, "data/wal/0000000000000002.wal"},
+		"a new segment":         {"data", steps{write("data/wal/0000000000000003.wal"), remove("data/wal/0000000000000003.wal")}, "data/wal/0000000000000003.wal"},
+		"beside a copy":         {"data", steps{write("data/wal/copy.wal"), remove("data/wal/0000000000000002.wal")}, "data/wal/0000000000000002.wal"},
+		"a restored segment":    {"data", steps{write("backup"), rename("backup", "data/wal/0000000000000002.wal")}, "data/wal/0000000000000002.wal"},
 		"the events":            {"data", steps{remove("data/part")}, "data/part"},
 		"the snapshots, if any": {"data", steps{write("data/raft/0/snapshot"), remove("data/raft")}, "data/raft"},
 	} {
@@ -110,8 +111,10 @@ func TestHarmlessChangesLoseNothing(t *testing.T) {
 		"a saved identity":          {"data", steps{write("data/node.json.tmp"), rename("data/node.json.tmp", "data/node.json")}},
 		"files without events":      {"data", steps{remove("data/LOCK"), remove("data/peers.json")}},
 		"empty directories":         {"data", steps{remove("data/raft")}},
+		"a copy of a segment":       {"data", steps{write("data/wal/copy.wal"), remove("data/wal/copy.wal")}},
+		"a copy with a short name":  {"data", steps{write("data/wal/bad.wal"), remove("data/wal/bad.wal")}},
 		"a replica that moved away": {"data", steps{remove("data/part/0")}},
-		"recycled segments":         {"data", steps{together(rename("data/wal/01.wal", "data/wal/03.wal"), rename("data/wal/02.wal", "data/wal/02.free"))}},
+		"recycled segments":         {"data", steps{together(rename("data/wal/0000000000000001.wal", "data/wal/0000000000000003.wal"), rename("data/wal/0000000000000002.wal", "data/wal/0000000000000002.free"))}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := watchThrough(t, c.path, c.changes); got != "" {
