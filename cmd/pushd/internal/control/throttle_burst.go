@@ -44,6 +44,9 @@ func (n *Controller) hasSlowestLink(ctx context.Context, g *raftstore.Group) boo
 		return false
 	}
 	better = slices.DeleteFunc(better, func(id string) bool { return id == "" })
+	if len(better) < 2 { // the only voter has measured its link to itself
+		return false
+	}
 	first, last := better[0], better[len(better)-1]
 	// A busy process is as slow to call itself, which takes no link. A pause of this node or of a follower fails one measurement,
 	// but not a later one to another follower.
