@@ -256,7 +256,7 @@ func TestADrainRemembersAThrottledNodeWhoseReportsAreLate(t *testing.T) {
 	onThrottledLinks(t, func(s rentedSite) {
 		s.throttleUntilNamed(0)
 		s.net.Throttle(host(0), 500)
-		s.node(1).control.HandAllOver(s.Context())
+		s.drain(1)
 		if led := s.node(1).control.Leading(); len(led) > 0 {
 			s.Errorf("%s still leads %v", s.name(1), led)
 		}
@@ -274,6 +274,14 @@ func TestARestartEndsTheVerdictAlthoughNoReportArrives(t *testing.T) {
 		s.start(0)
 		s.within(time.Minute, "no throttled link", func() bool { return !s.statusSays(1, throttledText) })
 	})
+}
+
+// drain hands over what a node leads. Without the announcement, another node could hand a group back meanwhile.
+func (s rentedSite) drain(i int) {
+	control := s.node(i).control
+	control.BeginDrain()
+	control.AnnounceDrain(s.Context())
+	control.HandAllOver(s.Context())
 }
 
 // throttleUntilNamed returns when the next node knows that this one is throttled, and the link is idle again.
