@@ -78,6 +78,10 @@ func collectorURL(text, path string) (string, error) {
 	return u.JoinPath(path).String(), nil
 }
 
+// isPlain reports whether a result of [collectorURL] uses no TLS. The TLS variables then do not apply, but the SDK would
+// read them and refuse to start.
+func isPlain(to string) bool { return strings.HasPrefix(to, "http:") }
+
 // The health check of an HTTP/2 connection to a collector.
 const (
 	pingAfter   = 10 * time.Second // without a frame from it
@@ -93,8 +97,11 @@ func splitCredentials(signal, to string, env func(string) string) (endpoint stri
 		return to, nil, err
 	}
 	anonymous := u.User == nil && u.RawQuery == ""
-	secure, err := exporterTLS(signal, env)
-	if anonymous && (u.Scheme != "https" || err != nil) { // the SDK reports an invalid TLS variable, and continues without it
+	var secure *tls.Config
+	if !isPlain(to) {
+		secure, err = exporterTLS(signal, env)
+	}
+	if anonymous && (isPlain(to) || err != nil) { // the SDK reports an invalid TLS variable, and continues without it
 		return to, nil, nil
 	}
 	if err != nil {

@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/testfile"
 )
 
 // exportOnce sends one span and the metrics to a collector, and returns the node's log.
@@ -74,4 +77,47 @@ func TestMalformedVariablesAreLoggedWithoutSecrets(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A fleet may set the variables for all its programs, while this node's collector needs no TLS.
+func TestTLSVariablesDoNotApplyToAPlainCollector(t *testing.T) {
+	certificate, key := writeCertificate(t)
+	missing := filepath.Join(t.TempDir(), "missing.pem")
+	for name, variables := range map[string]map[string]string{
+		"an authority":         {"CERTIFICATE": certificate},
+		"one per signal":       {"TRACES_CERTIFICATE": certificate, "METRICS_CERTIFICATE": certificate},
+		"a client certificate": {"CLIENT_CERTIFICATE": certificate, "CLIENT_KEY": key},
+		"a missing file":       {"CERTIFICATE": missing},
+	} {
+		for _, user := range []string{"", "me:secret@"} {
+			t.Run(name+" "+user, func(t *testing.T) {
+				var seen sync.Map
+				server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { seen.Store(r.URL.Path, true) }))
+				defer server.Close()
+				for variable, value := range variables {
+					t.Setenv("OTEL_EXPORTER_OTLP_"+variable, value)
+				}
+				log := exportOnce(t, "http://"+user+server.Listener.Addr().String())
+				for _, path := range []string{"/v1/traces", "/v1/metrics"} {
+					if _, ok := seen.Load(path); !ok {
+						t.Errorf("got no request for %s, and the log\n%s", path, log)
+					}
+				}
+			})
+		}
+	}
+}
+
+// writeCertificate returns the files of a certificate and its key.
+func writeCertificate(t *testing.T) (certificate, key string) {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	private, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificate, key = filepath.Join(t.TempDir(), "tls.crt"), filepath.Join(t.TempDir(), "tls.key")
+	testfile.Save(t, certificate, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	testfile.Save(t, key, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
+	return certificate, key
 }

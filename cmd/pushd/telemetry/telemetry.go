@@ -63,7 +63,11 @@ func Open(ctx context.Context, o Options) (t Telemetry, err error) {
 		o.Log.Warn("traces and metrics lack some of OTEL_RESOURCE_ATTRIBUTES", "err", err)
 	}
 	if to, client := o.collector("traces"); to != "" {
-		exporter, err := otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(to), otlptracehttp.WithHTTPClient(client))
+		options := []otlptracehttp.Option{otlptracehttp.WithEndpointURL(to), otlptracehttp.WithHTTPClient(client)}
+		if isPlain(to) {
+			options = append(options, otlptracehttp.WithTLSClientConfig(nil))
+		}
+		exporter, err := otlptracehttp.New(ctx, options...)
 		if err != nil {
 			return t, fmt.Errorf("send traces: %w", err)
 		}
@@ -74,7 +78,11 @@ func Open(ctx context.Context, o Options) (t Telemetry, err error) {
 	process := processMetrics()
 	var readers []sdkmetric.Reader
 	if to, client := o.collector("metrics"); to != "" {
-		exporter, err := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpointURL(to), otlpmetrichttp.WithHTTPClient(client))
+		options := []otlpmetrichttp.Option{otlpmetrichttp.WithEndpointURL(to), otlpmetrichttp.WithHTTPClient(client)}
+		if isPlain(to) {
+			options = append(options, otlpmetrichttp.WithTLSClientConfig(nil))
+		}
+		exporter, err := otlpmetrichttp.New(ctx, options...)
 		if err != nil {
 			return t, fmt.Errorf("send metrics: %w", err)
 		}
