@@ -6,12 +6,12 @@ import (
 	"errors"
 	"io"
 	"net"
-	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/pushd/pushd/edge/auth"
+	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/protocol"
 )
@@ -63,7 +63,7 @@ func TestSilentAndSlowClientsHoldNoTurn(t *testing.T) {
 }
 
 func TestNoHandshakeIsComputedForAClientThatHasLeft(t *testing.T) {
-	if runtime.GOOS != "linux" {
+	if !netpoll.HaveEpoll {
 		t.Skip("only Linux reports a closed peer without a read")
 	}
 	h := newTwoListeners(t, true, false, oneTurn)

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"net/netip"
 	"os"
@@ -346,15 +345,6 @@ func (a *acceptor) Close() error { return a.file.Close() }
 
 func closeDescriptor(fd int32) { _ = unix.Close(int(fd)) }
 
-// OpenFilesLimit returns how many file descriptors this process may have, 0 if unknown.
-func OpenFilesLimit() int {
-	var r unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &r); err != nil || r.Cur > math.MaxInt32 {
-		return 0
-	}
-	return int(r.Cur)
-}
-
 // duplicate returns a new descriptor for a socket. Unlike File, it does not make the
 // socket blocking.
 func duplicate(s syscall.Conn) (fd int, err error) {
@@ -389,16 +379,6 @@ func TuneListener(l net.Listener) error {
 	return nil
 }
 
-// Tune sets the socket options of a connection that Go has accepted, which overwrites some of the
-// listener's.
-func Tune(c net.Conn) {
-	if tcp, ok := c.(*net.TCPConn); ok {
-		if raw, err := tcp.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { setOptions(int(fd)) }) // fails only if it is closed
-		}
-	}
-}
-
 // setOptions sets the options of a connection, or of a listener for its connections: no delay,
 // keep-alive, and a small send queue. Errors are ignored, because Unix sockets do not have them.
 func setOptions(fd int) {
@@ -406,7 +386,7 @@ func setOptions(fd int) {
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, int(keepAlive.Seconds()))
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, int(keepAlive.Seconds()))
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
+	limitUnsent(fd)
 }
 
 // ConnectionFailed reports whether accept failed because of one pending connection. Linux returns
@@ -418,10 +398,4 @@ func ConnectionFailed(err error) bool {
 		return true
 	}
 	return false
-}
-
-// OutOfDescriptors reports whether accept failed because the process has no
-// descriptors left.
-func OutOfDescriptors(err error) bool {
-	return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || errors.Is(err, unix.ENOBUFS) || errors.Is(err, unix.ENOMEM)
 }

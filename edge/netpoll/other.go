@@ -26,13 +26,9 @@ func canServeTLS(net.Conn) bool { return false }
 
 func closeDescriptor(int32) {}
 
-// OpenFilesLimit returns 0: unknown.
-func OpenFilesLimit() int { return 0 }
-
 func TuneListener(net.Listener) error { return nil }
 
-func Tune(net.Conn) {}
+// setOptions keeps what Go has chosen for the delay and for keep-alive.
+func setOptions(fd int) { limitUnsent(fd) }
 
 func ConnectionFailed(error) bool { return false }
-
-func OutOfDescriptors(error) bool { return false }

@@ -20,7 +20,12 @@ func generatedFile(t *testing.T, name string, args ...string) string {
 }
 
 func TestSystemdIsToldWhenANodeIsReadyAndWhenItStops(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "notify")
+	dir, err := os.MkdirTemp("", "") // t.TempDir adds the test's name, and macOS limits a socket's path to 103 bytes
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	path := filepath.Join(dir, "notify")
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)

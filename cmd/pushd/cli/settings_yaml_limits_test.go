@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -13,12 +14,15 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/internal/testfile"
 )
 
-// checkUnderMemoryCap runs config check in a process that cannot allocate more than 512 MiB.
+// checkUnderMemoryCap runs config check in a process that, on Linux, cannot allocate more than 512 MiB.
 func checkUnderMemoryCap(t *testing.T, flag, text string) string {
 	file, limit := filepath.Join(t.TempDir(), "f.yaml"), "ulimit -d 524288 && "
 	testfile.Save(t, file, text)
 	if build, _ := debug.ReadBuildInfo(); slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		limit = "" // the detector maps its shadow memory
+	}
+	if runtime.GOOS != "linux" {
+		limit = "" // macOS refuses it
 	}
 	cmd := exec.Command("sh", "-c", limit+`exec pushctl config check "$0" "$1"`, flag, file)
 	out, _ := cmd.CombinedOutput()
