@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -69,6 +70,28 @@ func TestASnapshotThatCannotBeSentIsLogged(t *testing.T) {
 		_, _, err := s.Open(s.newest().ID)
 		if err == nil || len(logged) == 0 || !strings.Contains(<-logged, "fails its check") {
 			t.Errorf("got %v, want the cause returned and logged", err)
+		}
+	})
+}
+
+// The tar of macOS adds a file ._NAME beside each file.
+func TestOnlyAManifestWithASnapshotsNameCanBeDamaged(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		_, n, _ := snapshotted(t)
+		s := n.groups[1].snapshots
+		for _, c := range []struct {
+			format  string
+			damaged bool
+		}{{"._%s", false}, {"%s copy", false}, {"Copy of %s", false}, {"%s1", true}} {
+			name := fmt.Sprintf(c.format, s.newest().ID) + manifestSuffix
+			err := os.WriteFile(filepath.Join(s.dir, name), []byte("\x00\x05\x16\x07"), 0o600)
+			if err != nil {
+				t.Fatal(err)
+			}
+			reopened, err := openSnapshots(s.fs, s.root, s.dir, nil)
+			if errors.Is(err, ErrDamaged) != c.damaged || !c.damaged && (err != nil || reopened.newest().ID != s.newest().ID) {
+				t.Errorf("beside %q: got %v, want damaged = %v", name, err, c.damaged)
+			}
 		}
 	})
 }
