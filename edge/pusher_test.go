@@ -189,3 +189,14 @@ func TestRefusedCommandsAreListedOnce(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestADrainTellsAPusherClientToReconnectAtOnce(t *testing.T) {
+	s, _ := newPusherSite(t)
+	c, ended := s.dialPusher("protocol=7"), make(chan error, 1)
+	go func() { ended <- s.Shutdown(t.Context()) }()
+	c.wantClose(4200)
+	_ = c.conn.Close()
+	if err := <-ended; err != nil {
+		t.Errorf("Shutdown: got %v, want nil", err)
+	}
+}

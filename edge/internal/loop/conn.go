@@ -105,9 +105,6 @@ func (c *Conn) Admit(limit int) bool {
 	return true
 }
 
-// Admitted reports whether the connection counts as a reader.
-func (c *Conn) Admitted() bool { return c.admitted }
-
 // Leave stops counting the connection as a reader.
 func (c *Conn) Leave() {
 	g := c.loop.group
