@@ -8,7 +8,6 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 
@@ -31,9 +30,6 @@ const (
 
 	manifestVersion = 2
 )
-
-// manifestName matches the ids that Create chooses. Other programs leave files with the same suffix, as the tar of macOS does.
-var manifestName = regexp.MustCompile(`^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]+` + regexp.QuoteMeta(manifestSuffix) + `$`)
 
 // manifest describes a snapshot. On disk it is a line "pushd-snapshot VERSION CRC", then JSON.
 type manifest struct {
@@ -151,7 +147,8 @@ func openSnapshots(fsys disk.FS, root, dir string, saved func(uint64)) (*snapsho
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
 	for _, e := range entries {
-		if !manifestName.MatchString(e.Name()) {
+		// The tar of macOS adds a hidden file ._NAME beside each file. Any other name may be that of a renamed manifest.
+		if !strings.HasSuffix(e.Name(), manifestSuffix) || strings.HasPrefix(e.Name(), ".") {
 			continue
 		}
 		m, err := s.read(e.Name())

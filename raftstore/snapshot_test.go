@@ -2,7 +2,6 @@ package raftstore
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -75,23 +74,40 @@ func TestASnapshotThatCannotBeSentIsLogged(t *testing.T) {
 }
 
 // The tar of macOS adds a file ._NAME beside each file.
-func TestOnlyAManifestWithASnapshotsNameCanBeDamaged(t *testing.T) {
+func TestOnlyAHiddenFileIsNotTakenForAManifest(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, n, _ := snapshotted(t)
 		s := n.groups[1].snapshots
 		for _, c := range []struct {
-			format  string
-			damaged bool
-		}{{"._%s", false}, {"%s copy", false}, {"Copy of %s", false}, {"%s1", true}} {
-			name := fmt.Sprintf(c.format, s.newest().ID) + manifestSuffix
-			err := os.WriteFile(filepath.Join(s.dir, name), []byte("\x00\x05\x16\x07"), 0o600)
+			prefix string
+			want   error
+		}{{"._", nil}, {"", ErrDamaged}} {
+			err := os.WriteFile(filepath.Join(s.dir, c.prefix+s.newest().ID+manifestSuffix), []byte("\x00\x05\x16\x07"), 0o600)
 			if err != nil {
 				t.Fatal(err)
 			}
 			reopened, err := openSnapshots(s.fs, s.root, s.dir, nil)
-			if errors.Is(err, ErrDamaged) != c.damaged || !c.damaged && (err != nil || reopened.newest().ID != s.newest().ID) {
-				t.Errorf("beside %q: got %v, want damaged = %v", name, err, c.damaged)
+			if !errors.Is(err, c.want) || err == nil && reopened.newest().ID != s.newest().ID {
+				t.Errorf("with the prefix %q: got %v, want %v", c.prefix, err, c.want)
 			}
+		}
+	})
+}
+
+// A tool that copies files may rename one. Ignoring it would remove the snapshot as an unfinished one.
+func TestARenamedManifestIsRefusedAndKept(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		_, n, _ := snapshotted(t)
+		s := n.groups[1].snapshots
+		base := filepath.Join(s.dir, s.newest().ID)
+		err := os.Rename(base+manifestSuffix, base+" (1)"+manifestSuffix)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = openSnapshots(s.fs, s.root, s.dir, nil)
+		kept, _ := filepath.Glob(base + "*")
+		if !errors.Is(err, ErrDamaged) || len(kept) != 2 {
+			t.Errorf("got %v and the files %q, want a refusal, the manifest and the state", err, kept)
 		}
 	})
 }
