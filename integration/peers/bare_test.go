@@ -22,7 +22,7 @@ const (
 	bareLogBytes    = 16 << 20
 )
 
-// startBareServer runs the least that a durable server must do: it reads events, writes and syncs them, and sends them.
+// startBareServer runs a plain Go server that only reads events, writes and syncs them, and sends them.
 func startBareServer(b *testing.B) *server {
 	b.Helper()
 	p, addrs := startChild(b, "bare", bareLogVariable+"="+filepath.Join(b.TempDir(), "log"))

@@ -25,7 +25,7 @@ const (
 )
 
 // centrifugeLibrary is a server made of centrifuge: JSON, no history unless the
-// topic is kept, published to in the process, which is its cheapest way.
+// topic is kept. Like pushd, it takes publishes as commands on a WebSocket, and acknowledges each.
 func centrifugeLibrary(env ...string) peer {
 	return peer{name: "centrifuge", start: func(b *testing.B) *server {
 		p, addrs := startChild(b, "centrifuge", env...)
@@ -38,9 +38,23 @@ func centrifugeLibrary(env ...string) peer {
 				body, _, err := get("http://"+addrs.Clients+"/where?topic="+topicName(topic), "*/*")
 				return string(body), err
 			},
-			publish: lines(addrs.Publish),
+			publish: centrifugePublishing(addrs.Publish),
 		}
 	}}
+}
+
+func centrifugePublishing(addr string) publishing {
+	return publishing{
+		addr: addr, open: upgrade("/ws", ""), opened: headEnd, refused: `"error":`,
+		hello: appendFrame(nil, opText, []byte(`{"id":1,"connect":{}}`)),
+		appendAll: func(dst []byte, topics []int, events [][]byte) []byte {
+			var commands []byte
+			for i, e := range events {
+				commands = fmt.Appendf(commands, "{\"id\":1,\"publish\":{\"channel\":%q,\"data\":%s}}\n", topicName(topics[i]), e)
+			}
+			return appendFrame(dst, opText, commands[:len(commands)-1])
+		},
+	}
 }
 
 // openCentrifuge is a request of a reader. SSE's carries its connect command,
@@ -95,14 +109,12 @@ func serveCentrifuge() (childAddrs, error) {
 	} else {
 		go func() { _ = server.Serve(clients) }()
 	}
-	publish, err := serveLines(func(topic, event string) {
-		var kept []centrifuge.PublishOption
-		if topic == topicName(keptTopic) {
-			kept = append(kept, centrifuge.WithHistory(1000, time.Hour))
-		}
-		_, _ = node.Publish(topic, []byte(event), kept...)
-	})
-	return childAddrs{Clients: clients.Addr().String(), Publish: publish}, err
+	publishers, err := net.Listen("tcp", "127.0.0.1:0") // never with TLS
+	if err != nil {
+		return childAddrs{}, err
+	}
+	go func() { _ = (&http.Server{Handler: mux, ReadHeaderTimeout: time.Minute}).Serve(publishers) }()
+	return childAddrs{Clients: clients.Addr().String(), Publish: publishers.Addr().String()}, nil
 }
 
 func newCentrifuge() (*centrifuge.Node, error) {
@@ -118,10 +130,20 @@ func newCentrifuge() (*centrifuge.Node, error) {
 		}
 		return reply, nil
 	})
+	keptName := topicName(keptTopic)
 	node.OnConnect(func(c *centrifuge.Client) {
 		c.OnSubscribe(func(e centrifuge.SubscribeEvent, done centrifuge.SubscribeCallback) {
-			kept := e.Channel == topicName(keptTopic)
+			kept := e.Channel == keptName
 			done(centrifuge.SubscribeReply{Options: centrifuge.SubscribeOptions{EnableRecovery: kept}}, nil)
+		})
+		// If the library published the event, each delivery would also describe the publisher.
+		c.OnPublish(func(e centrifuge.PublishEvent, done centrifuge.PublishCallback) {
+			var kept []centrifuge.PublishOption
+			if e.Channel == keptName {
+				kept = append(kept, centrifuge.WithHistory(1000, time.Hour))
+			}
+			result, err := node.Publish(e.Channel, e.Data, kept...)
+			done(centrifuge.PublishReply{Result: &result}, err)
 		})
 	})
 	return node, node.Run()

@@ -1,13 +1,11 @@
 package peers
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"os"
-	"strings"
 	"testing"
 )
 
@@ -47,21 +45,6 @@ func startChild(b *testing.B, name string, env ...string) (*process, childAddrs)
 	return p, addrs
 }
 
-// readLines calls take with each line of a publisher's connection: a topic, a
-// space and an event.
-func readLines(r io.Reader, take func(topic, event string)) {
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		topic, event, _ := strings.Cut(lines.Text(), " ")
-		take(topic, event)
-	}
-}
-
-// serveLines takes publishers' connections.
-func serveLines(take func(topic, event string)) (addr string, err error) {
-	return listenFor(func(conn net.Conn) { readLines(conn, take) })
-}
-
 // listenFor serves each connection to a new port on a goroutine of its own.
 func listenFor(serve func(net.Conn)) (addr string, err error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -80,7 +63,7 @@ func listenFor(serve func(net.Conn)) (addr string, err error) {
 	return l.Addr().String(), nil
 }
 
-// lines is publishing by such lines.
+// lines is publishing by a line for each event: its topic, a space and the event.
 func lines(addr string) publishing {
 	return publishing{addr: addr, appendAll: func(dst []byte, topics []int, events [][]byte) []byte {
 		for i, e := range events {

@@ -170,7 +170,7 @@ func BenchmarkConsumersIdle(b *testing.B) {
 			p.end()
 		}
 	}
-	jetStreamQueue(b, jetStreamDefault, false).measureIdle(b, idle)
+	jetStreamQueue(b, false).measureIdle(b, idle)
 	idle.write(b)
 }
 

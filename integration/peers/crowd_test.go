@@ -61,6 +61,9 @@ func newCrowd(b *testing.B, s *server, p publishing, k kind) *crowd {
 		c.pub.stage = publisherOpens
 		c.until("the publisher's connection", func() bool { return c.pub.stage == publishes })
 	}
+	if p.hello != nil {
+		c.write(c.pub.fd, p.hello)
+	}
 	return c
 }
 

@@ -1,7 +1,7 @@
 // Package peers compares pushd with other servers, in one run on one machine, and
 // writes the results to the guide's page of benchmarks, and the details to README.md:
 //
-//	make compare               all of it, in about half an hour
+//	make compare               all of it, in about 40 minutes
 //	make compare ONLY=Publish  one benchmark
 //
 // With another build of pushd as one more contestant, the run also prints every row's ratio to that build, and
@@ -33,7 +33,7 @@
 // kernel keeps for it: on loopback that includes what the kernel does to deliver.
 // Memory is what the process has in use as it is, whatever its garbage collector
 // has yet to do. "An event at a time" means that the next one is published when
-// every reader has the last.
+// every reader has the last. SteadySynced compares pushd with one JetStream server in the same way.
 //
 // # Clusters
 //
@@ -42,7 +42,8 @@
 // node. What an answer means differs: pushd's says that two nodes have synced the
 // event; JetStream's default syncs every two minutes, and with sync_interval always
 // before each answer. pushd also remembers the events' ids; JetStream is given none,
-// which is its cheaper way. The clusters that are not measured at the moment idle.
+// which is its cheaper way. JetStream runs with one stream and with three, and each cell of a
+// table has the better median; the run prints both. The clusters that are not measured at the moment idle.
 //
 // Path adds two nodes that store nothing. A crowd publishes on one and subscribes on the other.
 // Zones adds delays between those five nodes, and to their syncs.

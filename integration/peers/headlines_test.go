@@ -22,7 +22,7 @@ var headlines = []headline{
 	{"ms without publishing when the leader is killed", "failover", "the leader is killed", false},
 	{"synced events per second across zones, 32 publishers", "zones-rate", "32 waiting publishers", true},
 	{"µs of CPU per delivery with a topic per user", steadySection, "µs of CPU per delivery", false},
-	{"ms until such a delivery, p99", steadySection, "ms until delivery, p99", false},
+	{"ms until such a delivery on one core, p99", steadySection, "ms until delivery, p99", false},
 }
 
 // headlineServers are the columns, each with its names in the other tables.

@@ -80,18 +80,49 @@ func (n jetStreamNode) start(b *testing.B, z zones) *process {
 	return z.startProcess(b, []string{jetStreamVariable + "=" + string(config)}, os.Args[0])
 }
 
+// jetStreamSetup is an ordinary way to run JetStream.
+type jetStreamSetup struct {
+	always  bool // sync each event
+	streams int  // 1, or one per partition
+}
+
+// jetStreamSetups returns both numbers of streams. Three have three leaders, but each has its own log and its own syncs.
+func jetStreamSetups(always ...bool) (list []jetStreamSetup) {
+	for _, syncs := range always {
+		list = append(list, jetStreamSetup{syncs, 1}, jetStreamSetup{syncs, partitions})
+	}
+	return list
+}
+
+// name is that of a setup of a table's column.
+func (s jetStreamSetup) name() string {
+	column := jetStreamDefault
+	if s.always {
+		column = jetStreamAlways
+	}
+	return fmt.Sprintf("%s%sstreams: %d", column, setupMark, s.streams)
+}
+
+// subjects returns the pattern of a stream's topics, without their last token.
+func (s jetStreamSetup) subjects(stream int) string {
+	if s.streams == 1 {
+		return "bench.*"
+	}
+	return fmt.Sprint("bench.", stream)
+}
+
 // startJetStream runs three servers with streams of three replicas on files,
 // each with its part of the topics.
-func startJetStream(b *testing.B, name string, always bool, z zones) *system {
+func startJetStream(b *testing.B, setup jetStreamSetup, z zones) *system {
 	b.Helper()
 	nodes := make([]jetStreamNode, 3)
 	var routes []string
 	for i := range nodes {
-		nodes[i] = jetStreamNode{Name: fmt.Sprint("n", i+1), Dir: b.TempDir(), Client: ports.TempAddr(b), Cluster: ports.TempAddr(b), SyncAlways: always}
+		nodes[i] = jetStreamNode{Name: fmt.Sprint("n", i+1), Dir: b.TempDir(), Client: ports.TempAddr(b), Cluster: ports.TempAddr(b), SyncAlways: setup.always}
 		nodes[i].Advertise = z.forward(b, nodes[i].Cluster)
 		routes = append(routes, nodes[i].Advertise)
 	}
-	s := &system{name: name, routes: routes}
+	s := &system{name: setup.name(), routes: routes}
 	for i := range nodes {
 		nodes[i].Routes = routes
 		s.processes = append(s.processes, nodes[i].start(b, z))
@@ -100,8 +131,8 @@ func startJetStream(b *testing.B, name string, always bool, z zones) *system {
 	for _, n := range nodes {
 		clients, s.addrs = append(clients, connectJetStream(b, n.Client)), append(s.addrs, n.Client)
 	}
-	for i := range partitions {
-		config := jetstream.StreamConfig{Name: fmt.Sprint("S", i), Subjects: []string{fmt.Sprintf("bench.%d.>", i)}, Replicas: 3, Storage: jetstream.FileStorage}
+	for i := range setup.streams {
+		config := jetstream.StreamConfig{Name: fmt.Sprint("S", i), Subjects: []string{setup.subjects(i) + ".>"}, Replicas: 3, Storage: jetstream.FileStorage}
 		wait(b, "stream "+config.Name, func() error {
 			_, err := clients[0].CreateOrUpdateStream(b.Context(), config)
 			return err

@@ -3,12 +3,14 @@ package peers
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	natsserver "github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go/jetstream"
 )
 
 // natsCore is nats-server with WebSockets and without JetStream: nothing is
@@ -18,6 +20,21 @@ func natsCore() peer {
 		p, addrs := startChild(b, "nats")
 		return natsServer(p, "NATS", addrs, topicName)
 	}}
+}
+
+// storeVariable names the directory in which nats-server runs JetStream, and syncs each event.
+const storeVariable = "PUSHD_PEERS_STORE"
+
+// startSingleJetStream runs one server whose stream republishes each event once it is synced.
+func startSingleJetStream(b *testing.B) *server {
+	b.Helper()
+	p, addrs := startChild(b, "nats", storeVariable+"="+b.TempDir())
+	_, err := connectJetStream(b, addrs.Publish).CreateStream(b.Context(), jetstream.StreamConfig{
+		Name: "S", Subjects: []string{"in.*"}, Storage: jetstream.FileStorage,
+		RePublish: &jetstream.RePublish{Source: "in.*", Destination: "bench.{{wildcard(1)}}"},
+	})
+	must(b, err)
+	return natsServer(p, jetStreamAlways, addrs, func(topic int) string { return fmt.Sprintf("in.%d acks", topic) })
 }
 
 // natsServer describes how to speak to nats-server. target returns the subject of a publish, and that of its reply if it
@@ -49,6 +66,9 @@ func serveNATS() (childAddrs, error) {
 	o := &natsserver.Options{
 		Host: "127.0.0.1", Port: natsserver.RANDOM_PORT, NoSigs: true, NoLog: true, PingInterval: time.Hour, WriteDeadline: time.Minute,
 		Websocket: natsserver.WebsocketOpts{Host: "127.0.0.1", Port: natsserver.RANDOM_PORT, NoTLS: true},
+	}
+	if dir := os.Getenv(storeVariable); dir != "" {
+		o.JetStream, o.StoreDir, o.SyncAlways = true, dir, true
 	}
 	s, err := natsserver.NewServer(o)
 	if err != nil {

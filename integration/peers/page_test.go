@@ -25,6 +25,7 @@ var place = regexp.MustCompile(`(?s)<!-- compare/([a-z-]+) -->\n(.*?)<!-- /compa
 func (t *table) write(b *testing.B) {
 	b.Helper()
 	writeSection(b, t.name, t.markdown()+t.footer())
+	t.printSetups()
 	t.compareBuilds(b)
 }
 

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -30,7 +31,9 @@ type edgePath struct {
 // BenchmarkPath measures the way of an event from a publisher on one edge node to a subscriber on another.
 func BenchmarkPath(b *testing.B) {
 	paths := perBuild(func(v build) edgePath { return startPushdPath(b, v, loopback) })
-	paths = append(paths, startJetStreamPath(b, jetStreamAlways, true, loopback), startJetStreamPath(b, jetStreamDefault, false, loopback))
+	for _, setup := range jetStreamSetups(true, false) {
+		paths = append(paths, startJetStreamPath(b, setup, loopback))
+	}
 	peak := load{name: "through edge nodes, 512 in flight", readers: pathReaders, own: true, burst: 16, window: 512}
 	steady := load{name: "through edge nodes, a steady 200 events/s", readers: pathReaders, own: true, rate: clusterRate}
 	rate, cpu := newTable("path-rate", "Events delivered per second"), newTable("path-cpu", "µs of CPU per event, on five nodes")
@@ -98,23 +101,24 @@ func edgeServer(in, out *agent) *server {
 
 // startJetStreamPath has the streams republish what they have stored. That is JetStream's cheapest way to subscribers,
 // because it needs no consumer for each.
-func startJetStreamPath(b *testing.B, name string, always bool, z zones) edgePath {
+func startJetStreamPath(b *testing.B, setup jetStreamSetup, z zones) edgePath {
 	b.Helper()
-	s := startJetStream(b, name, always, z)
+	s := startJetStream(b, setup, z)
 	var edges [2]jetStreamNode
 	for i := range edges {
 		edges[i] = jetStreamNode{Name: fmt.Sprint("e", i+1), Client: ports.TempAddr(b), Cluster: ports.TempAddr(b), WebSockets: ports.TempAddr(b), Routes: s.routes}
 		edges[i].Advertise = z.forward(b, edges[i].Cluster)
 		s.processes = append(s.processes, edges[i].start(b, z))
 		js := connectJetStream(b, edges[i].Client)
-		for p := range partitions {
+		for p := range setup.streams {
 			wait(b, "a stream that republishes", func() error {
 				stream, err := js.Stream(b.Context(), fmt.Sprint("S", p))
 				if err != nil {
 					return err
 				}
 				config := stream.CachedInfo().Config
-				config.RePublish = &jetstream.RePublish{Source: fmt.Sprintf("bench.%d.*", p), Destination: "bench.{{wildcard(1)}}"}
+				source := setup.subjects(p) + ".*"
+				config.RePublish = &jetstream.RePublish{Source: source, Destination: fmt.Sprintf("bench.{{wildcard(%d)}}", strings.Count(source, "*"))}
 				_, err = js.UpdateStream(b.Context(), config)
 				return err
 			})
@@ -122,5 +126,5 @@ func startJetStreamPath(b *testing.B, name string, always bool, z zones) edgePat
 	}
 	s.publish = publishToJetStream(connectJetStream(b, edges[0].Client))
 	target := func(topic int) string { return fmt.Sprintf("bench.%d.%d acks", topic%partitions, topic) }
-	return edgePath{s, natsServer(s.processes[len(s.processes)-1], name, childAddrs{Clients: edges[1].WebSockets, Publish: edges[0].Client}, target)}
+	return edgePath{s, natsServer(s.processes[len(s.processes)-1], s.name, childAddrs{Clients: edges[1].WebSockets, Publish: edges[0].Client}, target)}
 }

@@ -74,6 +74,7 @@ type publishing struct {
 	addr    string
 	open    []byte
 	opened  string // stands in the answer to open, if there is one; headEnd: of a WebSocket
+	hello   []byte // is sent after that answer
 	refused string // stands in an answer that is a refusal
 	// appendAll appends one write that publishes events in their order.
 	appendAll func(dst []byte, topics []int, events [][]byte) []byte

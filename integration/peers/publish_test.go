@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// partitions is how many each cluster has: pushd's default, and as many streams.
+// partitions is how many each cluster has: pushd's default.
 const partitions = 3
 
 // system is a cluster of three nodes that store every event on each of them.
@@ -31,7 +31,9 @@ type system struct {
 // answer.
 func BenchmarkPublish(b *testing.B) {
 	systems := perBuild(func(v build) *system { return &startPushd(b, v, nil).system })
-	systems = append(systems, startJetStream(b, jetStreamAlways, true, loopback), startJetStream(b, jetStreamDefault, false, loopback))
+	for _, setup := range jetStreamSetups(true, false) {
+		systems = append(systems, startJetStream(b, setup, loopback))
+	}
 	rate, cpu := newTable("publish-rate", "Events stored per second"), newTable("publish-cpu", "µs of CPU per event")
 	rate.more = true
 	rate.against, cpu.against = []string{jetStreamAlways, jetStreamDefault}, []string{jetStreamAlways, jetStreamDefault}

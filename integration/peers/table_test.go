@@ -52,7 +52,8 @@ type table struct {
 	loads   []string // in the order of the rows
 	servers []string // in the order of the columns; pushd is the first
 
-	rounds   map[cell][]float64
+	rounds   map[cell][]float64 // of each server's best setup
+	setups   map[cell]setups
 	baseline map[cell][]float64 // the other build's figures for pushd's cells
 	noise    disturbances       // while pushd's latencies were measured
 }
@@ -60,16 +61,17 @@ type table struct {
 type cell struct{ load, server string }
 
 func newTable(name, unit string) *table {
-	return &table{name: name, unit: unit, rounds: make(map[cell][]float64), baseline: make(map[cell][]float64)}
+	return &table{name: name, unit: unit, rounds: make(map[cell][]float64), setups: make(map[cell]setups), baseline: make(map[cell][]float64)}
 }
 
-// add adds the figure of one round. The baseline gets no column.
+// add adds the figure of one round. The baseline gets no column, and the setups of a server share one.
 func (t *table) add(load, server string, figure float64) {
 	if column, ok := strings.CutPrefix(server, baselinePrefix); ok {
 		at := cell{load, column}
 		t.baseline[at] = append(t.baseline[at], figure)
 		return
 	}
+	server, setup, _ := strings.Cut(server, setupMark)
 	if !slices.Contains(t.loads, load) {
 		t.loads = append(t.loads, load)
 	}
@@ -77,7 +79,11 @@ func (t *table) add(load, server string, figure float64) {
 		t.servers = append(t.servers, server)
 	}
 	at := cell{load, server}
-	t.rounds[at] = append(t.rounds[at], figure)
+	if t.setups[at] == nil {
+		t.setups[at] = setups{}
+	}
+	t.setups[at][setup] = append(t.setups[at][setup], figure)
+	t.rounds[at] = t.setups[at].best(t.more)
 }
 
 // median returns the figure that stands in the table, 0 if there is none.

@@ -35,7 +35,7 @@ type puller func(ctx context.Context, limit int, wait time.Duration) (events int
 
 func startWorkQueues(b *testing.B) []*workQueue {
 	b.Helper()
-	return append(pushdQueues(b), jetStreamQueue(b, jetStreamAlways, true), jetStreamQueue(b, jetStreamDefault, false))
+	return append(pushdQueues(b), jetStreamQueue(b, true), jetStreamQueue(b, false))
 }
 
 func pushdQueues(b *testing.B) []*workQueue {
@@ -84,10 +84,10 @@ func pushdQueue(b *testing.B, v build) *workQueue {
 }
 
 // jetStreamQueue has its consumers in the stream of bench.0.>.
-func jetStreamQueue(b *testing.B, name string, always bool) *workQueue {
+func jetStreamQueue(b *testing.B, always bool) *workQueue {
 	b.Helper()
 	const stream = "S0"
-	q := &workQueue{system: startJetStream(b, name, always, loopback)}
+	q := &workQueue{system: startJetStream(b, jetStreamSetup{always, partitions}, loopback)}
 	var clients []jetstream.JetStream
 	for _, addr := range q.addrs {
 		clients = append(clients, connectJetStream(b, addr))

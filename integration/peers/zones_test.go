@@ -49,7 +49,10 @@ func BenchmarkZones(b *testing.B) {
 func startAcross(b *testing.B, z zones) []edgePath {
 	b.Helper()
 	paths := perBuild(func(v build) edgePath { return startPushdPath(b, v, z) })
-	return append(paths, startJetStreamPath(b, jetStreamAlways, true, z))
+	for _, setup := range jetStreamSetups(true) {
+		paths = append(paths, startJetStreamPath(b, setup, z))
+	}
+	return paths
 }
 
 func (p edgePath) addSteady(b *testing.B, latency *table, row string, perSecond int) {
