@@ -5,6 +5,7 @@ package edge
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -152,6 +153,30 @@ await until(() => leaving.state === "open");
 await left.cancel();
 await until(() => leaving.state === "closed");
 assert((await pending).done);
+`)
+}
+
+func TestResumableStreamsAreReadAsTheirTestVectorsSay(t *testing.T) {
+	vectors, err := os.ReadFile("../protocol/wire/testdata/streams.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	newSite(t).playScript(jsImport(t, "createResumableStreamContext", "server.js") + jsStreams + fmt.Sprintf("const { cases } = %s;", vectors) + `
+const payload = (event) => (event.data_base64 ? Buffer.from(event.data_base64, "base64") : event.content_type === "application/json" ? JSON.stringify(event.data) : event.data);
+const outcomes = await Promise.all(cases.map(async ({ name, events }, i) => {
+  for (const event of events) {
+    await client[event.end ? "end" : "publish"]("streams." + i, payload(event), { id: event.id, type: event.type, contentType: event.content_type });
+  }
+  let text = "";
+  try {
+    for await (const chunk of await replayer.resumeExistingStream(i)) text += chunk;
+    return { name, text, error: null };
+  } catch (err) {
+    return { name, text, error: err.code };
+  }
+}));
+assert(cases.length > 0);
+assert.deepEqual(outcomes, cases.map(({ name, text, error }) => ({ name, text, error })));
 `)
 }
 

@@ -1,13 +1,14 @@
 // Resumable streams with the interface of the npm package resumable-stream.
 //
 // A stream is a topic: a start event, a JSON string per chunk, and an end event with the outcome. JSON keeps a surrogate
-// pair intact that is split between chunks. An event's id ends with its intended offset, so readers notice a lost chunk.
+// pair intact that is split between chunks. This writer ends each event's id with its intended offset, so readers notice
+// a lost chunk; other writers need not. protocol/wire/testdata/streams.json has the format's test vectors.
 // While its source is silent, a writer publishes ephemeral heartbeats, so readers time out only if the writer is gone.
 
 import { CALLBACK, FLAG, FUNCTION, having, kind, milliseconds, numeric, record, required, signature } from "./arguments.js";
 import { PushdError, SEGMENT, backoff, escapeSegment, newID, sleep, startTimer } from "./wire.js";
 
-/** @import { Client } from "./pushd.js" */
+/** @import { Client, PushdEvent } from "./pushd.js" */
 
 /**
  * @typedef {object} ResumableStreamOptions
@@ -238,7 +239,7 @@ class StoredStream {
     const { topic, options: { silenceMs = SILENCE_MS } } = this;
     const expired = new PushdError("events_gone", `part of the stream ${topic} has expired or was deleted; a retention policy keeps it: ` +
       `pushctl policies set '${topic.replace(/[^.]*$/, "**")}' --max-events unlimited`, 410);
-    let failure = new PushdError("closed", `the client was closed while it read the stream ${topic}`, 400), offset = 0;
+    let failure = new PushdError("closed", `the client was closed while it read the stream ${topic}`, 400), offset = 0, numbered = false;
     const subscription = this.client.subscribe(topic, { after: "earliest", onGap: () => fail(expired) });
     const fail = (/** @type {PushdError} */ err) => { failure = err; subscription.close(); };
     const watch = () => silenceMs < Infinity && startTimer(() => fail(new PushdError("stream_stalled", `the stream ${topic} was silent for ${silenceMs} ms; its writer may have crashed`, 504)), silenceMs);
@@ -249,10 +250,11 @@ class StoredStream {
         clearTimeout(timer);
         if (event.offset !== undefined) { // ephemeral events are not part of the stream
           if (event.offset !== ++offset) throw expired;
-          if (event.end ? event.data === "failed" : !event.id.endsWith("." + offset)) throw new PushdError("stream_failed", `the writer of the stream ${topic} failed; see its log`, 502);
+          if (offset === 1) numbered = event.id.endsWith(".1");
+          const text = textOf(event, numbered, topic);
           if (event.end) return;
-          if (event.data.length > skip) yield event.data.slice(skip);
-          skip = Math.max(0, skip - event.data.length);
+          if (text.length > skip) yield text.slice(skip);
+          skip = Math.max(0, skip - text.length);
         }
         timer = watch();
       }
@@ -261,4 +263,21 @@ class StoredStream {
       clearTimeout(timer);
     }
   }
+}
+
+/**
+ * What a stored event adds to the text of its stream. It throws if the event fails the stream.
+ * @param {PushdEvent} event @param {boolean} numbered whether the stream's ids end with their offsets @param {string} topic @returns {string}
+ */
+function textOf({ offset, id, type, data, end }, numbered, topic) {
+  const failure = (/** @type {string} */ message) => new PushdError("stream_failed", message, 502);
+  if (end ? data === "failed" : type === "failed") throw failure(`the writer of the stream ${topic} failed; see its log`);
+  if (end) return ""; // anyone may stop a stream, so its id has no number
+  if (numbered && !id.endsWith(`.${offset}`)) {
+    throw failure(`the stream ${topic} has lost a chunk or has a second writer: its first id ends with .1, but event ${offset} has the id ${JSON.stringify(id)}`);
+  }
+  if (type === "start" && offset !== 1) throw failure(`the stream ${topic} starts again at event ${offset}; give each stream a new topic`);
+  if (type === "start" || type === "heartbeat") return "";
+  if (typeof data !== "string") throw failure(`event ${offset} of the stream ${topic} is not a string; publish each chunk as text or as a JSON string`);
+  return data;
 }
