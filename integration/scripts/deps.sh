@@ -26,6 +26,7 @@ for program in "${programs[@]}"; do
 	command -v "${program%%:*}" >/dev/null || missing+=("${program#*:}")
 done
 /usr/bin/python3 -c "import websockets" 2>/dev/null || missing+=(python3-websockets)
+/usr/bin/python3 -c "import aiohttp" 2>/dev/null || missing+=(python3-aiohttp)
 /usr/bin/python3 -c "import ensurepip" 2>/dev/null || missing+=(python3-venv)
 compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || missing+=(postgresql)
 
@@ -40,14 +41,25 @@ if [ ${#missing[@]} -gt 0 ]; then
 	"${as_root[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi
 
-# Debian has no ruff, and its httpx fails at any GOAWAY. This environment also has the oldest Python that the client
-# supports; the tests look here first.
-python_tools=$HOME/.cache/pushd/python
-if [ -x "$python_tools/bin/ruff" ] && "$python_tools/bin/python" -c "import httpx, h2" 2>/dev/null; then
-	exit 0
-elif command -v micromamba >/dev/null; then
-	micromamba create -y -q -p "$python_tools" -c conda-forge python=3.10 ruff=0.16.9 mypy=1.20.0 httpx=0.28.1 h2
-elif ! command -v ruff >/dev/null || ! command -v mypy >/dev/null; then
-	echo "install micromamba, or ruff and mypy, for the Python client's checks to run" >&2
-	exit 1
-fi
+# conda_environment NAME MODULES PACKAGE... creates an environment, or adds to one in which a module is missing.
+conda_environment() {
+	local prefix=$HOME/.cache/pushd/$1 modules=$2 action=create
+	shift 2
+	if "$prefix/bin/python" -c "import $modules" 2>/dev/null; then
+		return
+	fi
+	if ! command -v micromamba >/dev/null; then
+		echo "install micromamba for all checks of the Python client to run; it provides $*" >&2
+		command -v ruff >/dev/null && command -v mypy >/dev/null
+		return
+	fi
+	[ ! -x "$prefix/bin/python" ] || action=install
+	micromamba "$action" -y -q -p "$prefix" -c conda-forge "$@"
+}
+
+# The tests look here first. This is the oldest Python that the client supports. Debian has no ruff, and its httpx fails
+# at any GOAWAY.
+conda_environment python "aiohttp, fastapi, h2, httpx, mypy, ruff, uvicorn" \
+	python=3.10 ruff=0.16.9 mypy=1.20.0 httpx=0.28.1 h2 aiohttp=3.14 fastapi-core=0.136 uvicorn=0.52
+# Cancellation differs between the versions of asyncio.
+conda_environment python-newest aiohttp python=3.15 aiohttp
