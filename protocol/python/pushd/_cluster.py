@@ -1,23 +1,19 @@
-"""The one retry loop of every request: failover, backoff and token renewal."""
+"""The rules of every request, for both clients: failover, backoff and token renewal. They do no I/O; see _steps."""
 
 import logging
 import math
-import os
 import random
 import re
-import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future, wait
 from contextlib import contextmanager, suppress
 from email.utils import parsedate_to_datetime
-from http.client import HTTPException
 from typing import Any, TypeVar
 
 from . import _arguments
 from ._errors import Error, InvalidArgument, ProxyError
 from ._events import parse_json
-from ._http import Cancel, Node, Request, Response, Unsent
+from ._steps import GetToken, Pause, Request, Response, Send, Steps, Unsent
 
 # All in seconds.
 RESPONSE_TIMEOUT = 3.0  # grows each time that all nodes have failed
@@ -26,7 +22,7 @@ CHANGE_TIMEOUT = 30.0  # of a request that gets no second attempt
 LONGEST_REQUEST_TIMEOUT = 86400.0  # a socket takes no infinity
 UPLOAD_PER_BYTE = 4e-6  # 2 Mbit/s
 POLL_WAIT = 15.0  # of long polls and pulls
-TOKEN_TIMEOUT = POLL_WAIT + RESPONSE_TIMEOUT  # after which another thread may call the token function
+TOKEN_TIMEOUT = POLL_WAIT + RESPONSE_TIMEOUT  # after which the token function may be called again
 SHORTEST_EMPTY_POLL = 0.05  # a draining node does not wait
 FIRST_PAUSE = 0.05
 LONGEST_PAUSE = 2.0
@@ -44,93 +40,50 @@ log = logging.getLogger("pushd")
 _random = random.SystemRandom()  # workers that share a seed must not reconnect together
 
 
-class Canceled(Exception):
-    """The request's Cancel was set."""
+class Token:
+    """The token in use, and when the application's function replaces it."""
 
+    def __init__(self, token: str | Callable[[], object] | None) -> None:
+        self._renewable = callable(token)
+        self.fetch: Callable[[], object] = token if callable(token) else lambda: token
+        self.value = None if self._renewable else _arguments.token("" if token is None else token)
 
-class _Turn:
-    """A lock that its holder loses after TOKEN_TIMEOUT."""
+    def is_due(self, refused: str | None) -> bool:
+        return self._renewable and self.value in (None, refused)
 
-    def __init__(self) -> None:
-        self._changed = threading.Condition()
-        self._expiry = -math.inf  # of the holder's turn
-
-    @contextmanager
-    def take(self) -> Iterator[None]:
-        with self._changed:
-            if not self._changed.wait_for(lambda: self._expiry <= time.monotonic(), RESPONSE_TIMEOUT):
-                raise Error("no_token", "the token function has not returned")
-            self._expiry = expiry = time.monotonic() + TOKEN_TIMEOUT
-        try:
-            yield
-        finally:
-            with self._changed:
-                if self._expiry == expiry:
-                    self._expiry = -math.inf
-                    self._changed.notify_all()
-
-
-class Tokens:
-    """The token in use. Threads that need a new one share one call of the application's function, until it is overdue.
-
-    The function runs in the thread that needs the token, because applications keep connections in thread-local storage.
-    """
-
-    def __init__(self, token: str | Callable[[], str] | None) -> None:
-        self._get = token if callable(token) else None
-        self._turns: dict[int, _Turn] = {}  # by process, because a fork can inherit a held lock
-        self._token: str | None = None
-        if self._get:
-            _arguments.check_function("token", self._get)
-        else:
-            self._token = "" if token is None else _arguments.token(token)
-
-    def current(self, refused: str | None = None) -> str:
-        """Returns the token, after replacing it if it is the one that a node has refused."""
-        if self._get and self._token in (None, refused):
-            with self._turns.setdefault(os.getpid(), _Turn()).take():
-                if (stale := self._token) in (None, refused):
-                    fresh = self._fetch(self._get)
-                    if self._token == stale:  # otherwise this call was overdue, and another has returned first
-                        self._token = fresh
-        return self._token or ""
-
-    def current_or_abandon(self, refused: str | None = None) -> str:
-        """Like current, but calls the function in a thread of its own, which is abandoned once it is overdue."""
-        if not self._get or self._token not in (None, refused):
-            return self.current(refused)
-        result: Future[str] = Future()
-
-        def run() -> None:
-            try:
-                result.set_result(self.current(refused))
-            except BaseException as error:  # noqa: BLE001 - result() raises it
-                result.set_exception(error)
-
-        threading.Thread(target=run, name="pushd token", daemon=True).start()
-        if not wait([result], TOKEN_TIMEOUT).done:
-            raise Error("no_token", "the token function has not returned")
-        return result.result()
-
-    @staticmethod
-    def _fetch(get: Callable[[], str]) -> str:
-        try:
-            token = get()
-        except InvalidArgument:
-            raise  # as from create_token, which a retry does not fix
-        except Exception as error:
-            raise Error("no_token", f"the token function raised {error!r}") from error
-        _arguments.check_finished("token", token)
-        if isinstance(token, str) and WEB_PAGE.search(token):
+    def replace(self, stale: str | None, result: object) -> None:
+        """Takes the result of a call of fetch that began while value was stale."""
+        if isinstance(result, str) and WEB_PAGE.search(result):
             raise Error("no_token", "the token function returned a web page, such as a login form, instead of a token")
-        return _arguments.token(token)
+        fresh = _arguments.token(result)
+        if self.value == stale:  # otherwise this call was overdue, and another has returned first
+            self.value = fresh
+
+
+@contextmanager
+def token_failure() -> Iterator[None]:
+    """Makes what the token function raises a temporary error."""
+    try:
+        yield
+    except InvalidArgument:
+        raise  # as from create_token, which a retry does not fix
+    except Exception as error:
+        raise Error("no_token", f"the token function raised {error!r}") from error
+
+
+def token_overdue() -> Error:
+    return Error("no_token", "the token function has not returned")
 
 
 class Cluster:
-    def __init__(self, nodes: list[Node], tokens: Tokens) -> None:
-        self.nodes = nodes
-        self._tokens = tokens
+    def __init__(self, urls: list[str], max_wait: float) -> None:
+        self._urls = urls
+        self._max_wait = max_wait
         self._current = 0  # a lost update only costs an attempt, so it needs no lock
+
+    def send(self, request: Request, read: Callable[[Any], T]) -> Steps[T]:
+        """Calls with one request, for up to max_wait."""
+        return self.call(lambda _: request, read, deadline=time.monotonic() + self._max_wait)
 
     def call(
         self,
@@ -138,78 +91,68 @@ class Cluster:
         read: Callable[[Any], T],
         *,
         deadline: float = math.inf,
-        cancel: Cancel | None = None,
         proven: bool = False,
         subscribing: bool = False,
-        background: bool = False,
-    ) -> T:
+    ) -> Steps[T]:
         """Sends request(failures so far) until it succeeds, and returns read(the response's JSON).
 
         It raises a permanent error at once, and a temporary one if the next attempt would begin after deadline, a
         time.monotonic(). proven means that such a request has succeeded, so that a proxy's refusal is an outage.
-        subscribing selects the longer pauses of reconnect_pause. background means that this thread is not the
-        application's, so the token function may run in any other.
+        subscribing selects the longer pauses of reconnect_pause.
         """
-        get_token = self._tokens.current_or_abandon if background else self._tokens.current
-        cancel, failures, lost_at = cancel or Cancel(), 0, 0.0
+        nodes, failures, lost_at = len(self._urls), 0, 0.0
         reported: Error | None = None
         while True:
             index = self._current
-            timeout = min(RESPONSE_TIMEOUT * (1 + failures // len(self.nodes)), LONGEST_RESPONSE_TIMEOUT)
+            timeout = min(RESPONSE_TIMEOUT * (1 + failures // nodes), LONGEST_RESPONSE_TIMEOUT)
             sent = request(failures)
             try:
-                return self._attempt(self.nodes[index], get_token, sent, read, timeout, deadline, cancel)
+                return (yield from self._attempt(index, sent, read, timeout, deadline))
             except Error as error:
-                if cancel.is_set():
-                    raise Canceled from None
                 if not error.temporary and not (proven and isinstance(error, ProxyError)):
                     raise
                 if self._current == index and error.code != "backlog_full":  # a topic is full on every node
-                    self._current = (index + 1) % len(self.nodes)
+                    self._current = (index + 1) % nodes
                 if sent.once and not _unserved(error):
                     raise
                 lost_at = lost_at if failures else time.monotonic()
                 failures += 1
                 reported = max(error, reported or error, key=_significance)
                 if subscribing:
-                    pause = reconnect_pause(error, failures, len(self.nodes), time.monotonic() - lost_at)
+                    pause = reconnect_pause(error, failures, nodes, time.monotonic() - lost_at)
                 else:
-                    pause = backoff(error, failures, len(self.nodes))
+                    pause = backoff(error, failures, nodes)
                 if time.monotonic() + pause >= deadline:
                     raise reported from reported.__cause__
                 # Without a deadline, the log is the only place where the failure shows.
                 log.log(logging.WARNING if deadline == math.inf else logging.INFO, "retrying after %s", error)
-            if cancel.wait(pause):
-                raise Canceled
+            yield Pause(pause)
 
     def _attempt(
-        self,
-        node: Node,
-        get_token: Callable[[str | None], str],
-        request: Request,
-        read: Callable[[Any], T],
-        timeout: float,
-        deadline: float,
-        cancel: Cancel,
-    ) -> T:
-        def send(token: str) -> Response:
+        self, node: int, request: Request, read: Callable[[Any], T], timeout: float, deadline: float
+    ) -> Steps[T]:
+        def send(token: str) -> Send:
             limit = timeout + len(request.body or b"") * UPLOAD_PER_BYTE
-            try:
-                return node.exchange(request, token, min(limit, max(deadline - time.monotonic(), FIRST_PAUSE)), cancel)
-            except (OSError, HTTPException) as error:
-                reason = str(error) if str(error).isprintable() else repr(error)  # it may quote the response
-                raise Error("unreachable", f"{node.url}: {reason[:200]}") from error
+            return Send(node, request, token, min(limit, max(deadline - time.monotonic(), FIRST_PAUSE)))
 
-        token = get_token(None)
-        response = send(token)
-        if response.status in (401, 403) and (renewed := get_token(token)) != token:
-            response = send(renewed)
+        url = self._urls[node]
+        token = yield GetToken(None, deadline)
+        response: Response = yield send(token)
+        if response.status in (401, 403):
+            renewed = yield GetToken(token, deadline)
+            if renewed != token:
+                response = yield send(renewed)
         if response.status >= 300:
-            raise refusal(node.url, response)
+            raise refusal(url, response)
         try:
             return read(_content(response) if request.any_response else parse_json(response.body))
         except (AttributeError, LookupError, RecursionError, TypeError, ValueError) as error:
-            raise Error("unreachable", f"the response of {node.url} is not from pushd; check the proxy") from error
+            raise Error("unreachable", f"the response of {url} is not from pushd; check the proxy") from error
+
+
+def unreachable(url: str, cause: Exception) -> Error:
+    reason = str(cause) if str(cause).isprintable() else repr(cause)  # it may quote the response
+    return Error("unreachable", f"{url}: {reason[:200]}")
 
 
 def refusal(url: str, response: Response) -> Error:
@@ -253,15 +196,17 @@ def _asked_pause(error: Error, failures: int, nodes: int) -> float:
     return min(error.retry_after, most)
 
 
-def pace_empty_poll(began: float, cancel: Cancel) -> None:
-    cancel.wait(began + SHORTEST_EMPTY_POLL - time.monotonic())
+def pace_empty_poll(began: float) -> Pause:
+    return Pause(began + SHORTEST_EMPTY_POLL - time.monotonic())
 
 
 def _content(response: Response) -> Any:
     """Returns None without a body, and otherwise JSON, text or bytes, according to its type."""
     if not response.body:
         return None
-    content_type = response.headers.get_content_type()
+    content_type = response.headers.get("Content-Type", "").partition(";")[0].strip().lower()
+    if content_type.count("/") != 1:
+        content_type = "text/plain"
     if content_type.endswith(("/json", "+json")):
         return parse_json(response.body)
     return response.body.decode(errors="replace") if content_type.startswith("text/") else response.body

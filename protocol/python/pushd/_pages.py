@@ -1,0 +1,83 @@
+"""The rules of a subscription, for both clients: what is polled, and what a page means for the cursor."""
+
+import time
+from collections import deque
+from typing import Any
+from urllib.parse import urlencode
+
+from . import _arguments
+from ._cluster import Cluster, log, pace_empty_poll
+from ._errors import InvalidArgument
+from ._events import Event, Gap, event_fields, read_gaps
+from ._steps import Request, Steps
+
+PAGE_EVENTS = 1000
+
+
+class Pages:
+    """A position in some topics, and the events and gaps that were read but not yet passed to the application."""
+
+    def __init__(self, cluster: Cluster, topics: object, after: object) -> None:
+        names = [_arguments.topic(name, _arguments.PATTERN) for name in _arguments.texts("topic", topics)]
+        if not names:
+            raise InvalidArgument("topics must have at least one topic or pattern", "bad_topic")
+        self._cluster = cluster
+        self._query = urlencode({"topic": names}, doseq=True)
+        self._cursor = _arguments.start_position(after)
+        self._page_cursor = self._cursor  # follows the pending items
+        self._ended = False
+        self.pending: deque[Event | Gap] = deque()
+
+    @property
+    def cursor(self) -> str:
+        return self._cursor if self.pending else self._page_cursor
+
+    @property
+    def finished(self) -> bool:
+        return self._ended and not self.pending
+
+    def take(self) -> Event | None:
+        """Removes and returns the next item if it is an event."""
+        if not self.pending or isinstance(event := self.pending[0], Gap):
+            return None
+        self._cursor = event.cursor or self._cursor
+        self.pending.popleft()
+        return event
+
+    def gap(self) -> Gap | None:
+        """Returns the next item if it is a gap. The cursor stays before it until pass_gap, in case on_gap raises."""
+        return item if self.pending and isinstance(item := self.pending[0], Gap) else None
+
+    def pass_gap(self) -> None:
+        self.pending.popleft()
+
+    def start(self) -> Steps[None]:
+        """Turns "latest" into a cursor, so that no event published from now on is missed."""
+        return self._read(0, proven=False)
+
+    def poll(self, wait: float) -> Steps[None]:
+        """Reads the next page. Nothing may be pending."""
+        began = time.monotonic()
+        yield from self._read(wait, proven=True)
+        if not self.pending:
+            yield pace_empty_poll(began)
+
+    def _read(self, longest_wait: float, proven: bool) -> Steps[None]:
+        def request(failures: int) -> Request:
+            wait = 0 if failures else longest_wait  # without a wait, a silent node is left soon
+            query = f"{self._query}&{urlencode({'after': self._page_cursor})}&deletions=1&limit={PAGE_EVENTS}"
+            return Request("GET", f"/v1/events?{query}&wait={wait:g}s", wait=wait)
+
+        items, cursor, self._ended = yield from self._cluster.call(request, _read_page, proven=proven, subscribing=True)
+        self.pending.extend(items)
+        self._cursor, self._page_cursor = self._page_cursor, cursor
+
+
+def log_gap(gap: Gap) -> None:
+    """Stands in for on_gap."""
+    log.warning("events are missing; pass on_gap to handle this gap: %s", gap)
+
+
+def _read_page(page: Any) -> tuple[list[Event | Gap], str, bool]:
+    events = [Event(**event_fields(envelope)) for envelope in page["events"]]
+    return [*read_gaps(page), *events], page["cursor"], page.get("ended", False)
