@@ -2,6 +2,7 @@
 
 import { useInsertionEffect, useMemo, useRef, useSyncExternalStore } from "react";
 import { warnOnce } from "./input.js";
+import { useRenderRequest } from "./react-renders.js";
 
 /** @import { Client } from "./pushd.js" */
 
@@ -40,8 +41,10 @@ const UNSTABLE_CHANGES = 3;
 export function useSource(hook, args, source) {
   const committed = useRef(/** @type {{history: History, value: V, get: () => V} | undefined} */ (undefined)), last = committed.current;
   const history = review(hook, args, last?.history, !!last && last.get() !== last.value), { client, topics } = args.target;
-  const store = useMemo(() => createStore(topics ? client : undefined, source), [client, topics, ...Object.keys(args.settings).map((name) => history[name].used)]);
-  const value = useSyncExternalStore(store.subscribe, store.get, store.getFirst);
+  const requestRender = useRenderRequest(), settings = Object.keys(args.settings).map((name) => history[name].used);
+  const store = useMemo(() => createStore(topics ? client : undefined, source, requestRender), [client, topics, ...settings]);
+  useSyncExternalStore(store.subscribe, store.getVersion, store.getFirstVersion);
+  const value = store.get();
   useInsertionEffect(() => { committed.current = { history, value, get: store.get }; });
   return [value, store.running];
 }
@@ -67,10 +70,18 @@ function review(hook, { target, settings, updates }, before, ownRender) {
 /**
  * React unsubscribes from a store while its component is hidden, and once in StrictMode. The source then continues from its
  * place, unless client.close() has ended the sign-in.
+ *
+ * React watches a version instead of the value. It compares the snapshot after each render, and would render again
+ * immediately for a change that was deferred. No two stores share a version, or React would discard the render that
+ * replaces one.
  * @template {object} V @template {{close(): void}} R @template P @param {Client | undefined} client @param {Source<V, R, P>} source
+ * @param {ReturnType<typeof useRenderRequest>} requestRender
  */
-function createStore(client, { blank, first = blank, place, start, placeOf }) {
+function createStore(client, { blank, first = blank, place, start, placeOf }, requestRender) {
+  const firstVersion = Symbol();
   let value = first;
+  /** @type {symbol} */
+  let version = firstVersion;
   /** @type {Client["tokens"] | undefined} */
   let signIn;
   /** @type {{current?: R}} */
@@ -78,13 +89,21 @@ function createStore(client, { blank, first = blank, place, start, placeOf }) {
   const outdated = () => !!signIn && !running.current && signIn !== client?.tokens, get = () => (outdated() ? blank : value);
   const subscribe = (/** @type {() => void} */ changed) => {
     if (!client) return () => {};
-    if (outdated()) [value, place] = [blank, undefined];
+    const notify = () => {
+      version = Symbol();
+      changed();
+    };
+    const signedOut = outdated();
     signIn = client.tokens;
+    if (signedOut) {
+      [value, place] = [blank, undefined];
+      notify();
+    }
     let active = true;
     const current = running.current = start(client, { get, set: (change) => {
       if (!active || Object.entries(change).every(([name, one]) => one === value[/** @type {keyof V} */ (name)])) return;
       value = { ...value, ...change };
-      changed();
+      requestRender(notify);
     } }, place);
     return () => {
       active = false;
@@ -93,5 +112,5 @@ function createStore(client, { blank, first = blank, place, start, placeOf }) {
       current.close();
     };
   };
-  return { running, get, subscribe, getFirst: () => first };
+  return { running, get, subscribe, getVersion: () => (outdated() ? undefined : version), getFirstVersion: () => firstVersion };
 }
