@@ -155,7 +155,7 @@ func newServer(o Options, source fanout.Source) *Server {
 	}
 	s := &Server{
 		options: o, log: o.Log, http2Conns: http2.NewListener(http2Queue), users: users.NewTable(o.Log, time.Now()),
-		origins: access.Origins{Listed: o.Origins, AnyHost: o.AnyHost || o.Auth != nil, Cookies: o.Auth != nil},
+		origins: access.Origins{Listed: o.Origins, AnyHost: o.AnyHost || o.Auth != nil, Cookies: true},
 		limiter: limits.Conns{Max: o.Limits.Connections, MaxPerAddress: o.Limits.ConnectionsPerAddress, Logins: o.Limits.FailedLogins > 0, Proxies: o.Proxies},
 	}
 	s.limiter.MaxRefused = o.Limits.descriptors().Excess

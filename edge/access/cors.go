@@ -24,7 +24,7 @@ const preflightAge = "600"
 type Origins struct {
 	Listed  []string // such as https://app.example.com or https://*.example.com; "*" allows all
 	AnyHost bool     // accept any Host header
-	Cookies bool     // clients may authenticate by a cookie
+	Cookies bool     // pages of trusted origins may send credentials, such as cookies
 
 	once   sync.Once
 	parsed []listedOrigin // Listed as of the first request

@@ -3,12 +3,14 @@
 package clients
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/pushd/pushd/integration/internal/browser"
 	"github.com/pushd/pushd/integration/internal/harness"
 	"github.com/pushd/pushd/integration/tool"
 )
@@ -49,4 +51,27 @@ func serveBundle(t testing.TB, project, module string, esbuildFlags ...string) s
 	site := httptest.NewServer(http.FileServer(http.Dir(dir)))
 	t.Cleanup(site.Close)
 	return site.URL
+}
+
+// htmx's SSE extension always asks for credentials.
+func TestHtmxOnAListedOriginReceivesEventsFromANodeWithoutKeys(t *testing.T) {
+	harness.NotShort(t)
+	t.Parallel()
+	dir := t.TempDir()
+	modules := filepath.Join(tool.NpmPackages(t, frameworksDir), "node_modules")
+	harness.CopyFiles(t, filepath.Join(modules, "htmx.org", "dist"), dir, "htmx.js")
+	harness.CopyFiles(t, filepath.Join(modules, "htmx-ext-sse"), dir, "sse.js")
+	site := httptest.NewServer(http.FileServer(http.Dir(dir)))
+	defer site.Close()
+	node := harness.StartNode(t, "n1", "--allow-origin", site.URL)
+	harness.WriteFile(t, filepath.Join(dir, "index.html"), fmt.Sprintf(`<!doctype html><meta charset="utf-8">
+<script src="htmx.js"></script><script src="sse.js"></script>
+<div hx-ext="sse" sse-connect="%s" sse-swap="message"></div>`, node.URL("/v1/topics/news/events?after=earliest")))
+	node.Store("news", "extra")
+	tab := browser.Start(t).OpenPage(t, site.URL)
+	wantPageShows(t, tab, "extra")
+
+	evaluated(t, tab, fmt.Sprintf(`import(%q).then(({ Client }) =>
+  new Client({ url: %q, credentials: "include" }).publish("news", "with credentials", { type: "message" }))`, node.URL("/pushd.js"), node.URL("")))
+	wantPageShows(t, tab, "with credentials")
 }
