@@ -9,7 +9,7 @@ from uuid import uuid4
 from . import _arguments
 from ._cluster import CHANGE_TIMEOUT, LONGEST_REQUEST_TIMEOUT, Cluster
 from ._errors import Error, InvalidArgument
-from ._events import Published, Scheduled, read_no_content, read_published, read_scheduled
+from ._events import Published, Scheduled, read_ended, read_no_content, read_published, read_scheduled
 from ._steps import Request, Steps
 
 
@@ -28,6 +28,14 @@ def publish(
     request = Request("POST", f"{path}?{urlencode(query | schedule)}", body, head | {"Content-Type": content_type})
     read: Callable[[Any], Published | Scheduled] = read_scheduled if schedule else read_published
     return cluster.send(request, read)
+
+
+def end(cluster: Cluster, topic: object, data: object) -> Steps[Published]:
+    path = f"/v1/topics/{_arguments.topic(topic)}/end"
+    if data is None:
+        return cluster.send(Request("POST", path), read_ended)
+    body, content_type = _arguments.payload(data)
+    return cluster.send(Request("POST", path, body, {"Content-Type": content_type}), read_ended)
 
 
 def cancel_scheduled(cluster: Cluster, topic: object, key: object) -> Steps[bool]:

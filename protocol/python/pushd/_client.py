@@ -117,6 +117,14 @@ class Client:
         schedule = _arguments.schedule_parameters(delay, publish_at, schedule_key)
         return self._driver.run(_calls.publish(self._cluster, topic, data, type, id, headers, schedule))
 
+    def end(self, topic: str, data: object = None) -> Published:
+        """Ends a topic with a last event, after which its subscribers finish. It needs the permission end.
+
+        data is encoded as in publish, but None means no payload. If the topic has already ended, the result is a
+        duplicate that describes that end, with an empty id and cursor if its event has expired.
+        """
+        return self._driver.run(_calls.end(self._cluster, topic, data))
+
     def cancel_scheduled(self, topic: str, key: str | int | UUID) -> bool:
         """Cancels the event with this schedule_key. Returns whether it was pending: if so, it is never published.
 

@@ -109,6 +109,11 @@ def read_published(result: Any) -> Published:
     return Published(time=_parse_time(result["time"]), **fields)
 
 
+def read_ended(result: Any) -> Published:
+    """A topic stays ended after its last event has expired, and with it these fields."""
+    return read_published({"id": "", "cursor": "", "time": "1970-01-01T00:00:00Z"} | result)
+
+
 def read_scheduled(result: Any) -> Scheduled:
     if "due" not in result and "offset" in result:
         detail = "the node cannot schedule events, and has published this one immediately; upgrade all nodes"

@@ -67,6 +67,7 @@ TABLE = {
         "publish_at": (..., [NAIVE, NAIVE.date(), 0, 1_800_000_000, False, "", "2030-01-01", timedelta(hours=1)]),
         "schedule_key": (..., ["without a time", *NOT_LABELS]),
     },
+    "end": {"topic": ("a", [*NOT_TOPICS, "a.*"]), "data": (..., [math.nan, {1, 2}, b"x" * 2_000_001])},
     "cancel_scheduled": {"topic": ("a", [*NOT_TOPICS, "a.*", "."]), "key": ("k", [None, *NOT_LABELS])},
     "subscribe": {
         "topics": ("a", [*NOT_TOPICS, [], ["a", None], [["a"]], {"a": "cursor"}, "a.**.b"]),
