@@ -20,10 +20,13 @@ import (
 
 // pythonCommand runs a program in PythonDir. It prefers the environment of `make deps`, which has the oldest
 // Python that the client supports.
-func pythonCommand(t *testing.T, name string, args ...string) *exec.Cmd {
+func pythonCommand(t testing.TB, name string, args ...string) *exec.Cmd {
 	t.Helper()
 	harness.NotShort(t)
-	program := tool.Find(t, filepath.Join(os.Getenv("HOME"), ".cache/pushd/python/bin", name), name)
+	return pythonProgram(t, tool.Find(t, filepath.Join(tool.PythonBin(), name), name), args...)
+}
+
+func pythonProgram(t testing.TB, program string, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(t.Context(), harness.SlowWithin)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, program, args...)
@@ -32,7 +35,7 @@ func pythonCommand(t *testing.T, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-func wantSuccess(t *testing.T, cmd *exec.Cmd) string {
+func wantSuccess(t testing.TB, cmd *exec.Cmd) string {
 	t.Helper()
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -64,21 +67,41 @@ func TestPythonPassesItsUnitTests(t *testing.T) {
 	}
 }
 
+// onBothClients runs a test of a script that uses pushd.Client, and again with an AsyncClient behind that interface.
+func onBothClients(t *testing.T, script string, test func(*testing.T, func() *exec.Cmd)) {
+	t.Run("Client", func(t *testing.T) {
+		t.Parallel()
+		test(t, func() *exec.Cmd { return pythonCommand(t, "python3", script) })
+	})
+	t.Run("AsyncClient", func(t *testing.T) {
+		t.Parallel()
+		test(t, func() *exec.Cmd { return oldestPython.command(t, "tests/facade.py", script) })
+	})
+}
+
 func TestPythonUsesTheFeaturesOfANode(t *testing.T) {
 	t.Parallel()
+	onBothClients(t, "tests/live/features.py", useFeatures)
+}
+
+func useFeatures(t *testing.T, command func() *exec.Cmd) {
 	key := filepath.Join(t.TempDir(), "auth.key")
 	harness.MustRun(t, "keygen", key)
 	node := harness.StartNode(t, "n1", append([]string{"--auth-hs256-key-file", key}, harness.OpenFlags...)...)
 	node.Token = harness.MustRun(t, "token", "--auth-hs256-key-file", key, "--sub", "admin", "--cap", "$consumers=admin")
 	node.Wait("consumers", func() error { return node.Check("/v1/consumers") })
-	cmd := pythonCommand(t, "python3", "tests/live/features.py")
+	cmd := command()
 	cmd.Env = append(cmd.Env, serverVariable(node), "KEY_FILE="+key)
 	wantSuccess(t, cmd)
 }
 
-// The killed node is the one that the client uses, and leads the topic of a running handler.
 func TestPythonLosesNothingWhenANodeCrashes(t *testing.T) {
 	t.Parallel()
+	onBothClients(t, "tests/live/crash.py", crashANode)
+}
+
+// The killed node is the one that the client uses, and leads the topic of a running handler.
+func crashANode(t *testing.T, command func() *exec.Cmd) {
 	nodes := harness.StartCluster(t, 3)
 	nodes[0].Store("crash.0", "finds the leader") // offset 1
 	victim := harness.LeaderOf(t, nodes, "crash.0")
@@ -86,7 +109,7 @@ func TestPythonLosesNothingWhenANodeCrashes(t *testing.T) {
 	survivor.Wait("a consumer", func() error { return survivor.Check("/v1/consumers") })
 	survivor.Put("/v1/consumers/crash", `{"topics":["crash.*"],"lease":"15s"}`)
 
-	cmd := pythonCommand(t, "python3", "tests/live/crash.py")
+	cmd := command()
 	cmd.Env = append(cmd.Env, serverVariable(victim, survivor, harness.Another(nodes, survivor)))
 	stderr := &harness.TailBuffer{}
 	cmd.Stderr = stderr

@@ -18,7 +18,7 @@ WHEEL = b"Wheel-Version: 1.0\nGenerator: pushd_build\nRoot-Is-Purelib: true\nTag
 
 
 def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: object = None) -> str:
-    return _write_wheel(wheel_directory, _read("pushd/*.py", "pushd/py.typed"))
+    return _write_wheel(wheel_directory, _read("pushd/**/*.py", "pushd/py.typed"))
 
 
 def build_editable(wheel_directory: str, config_settings: object = None, metadata_directory: object = None) -> str:
@@ -27,7 +27,7 @@ def build_editable(wheel_directory: str, config_settings: object = None, metadat
 
 def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
     stem = f"pushd-{_project('version')}"
-    files = _read("pushd/*.py", "pushd/py.typed", "backend/*.py", "pyproject.toml", "README.md")
+    files = _read("pushd/**/*.py", "pushd/py.typed", "backend/*.py", "pyproject.toml", "README.md")
     with tarfile.open(Path(sdist_directory, f"{stem}.tar.gz"), "w:gz") as archive:
         for path, content in (files | {"PKG-INFO": _metadata()}).items():
             entry = tarfile.TarInfo(f"{stem}/{path}")
@@ -58,13 +58,14 @@ def _read(*patterns: str) -> dict[str, bytes]:
 def _metadata() -> bytes:
     fields = {"Name": "name", "Version": "version", "Summary": "description", "Requires-Python": "requires-python"}
     head = "".join(f"{field}: {_project(key)}\n" for field, key in fields.items())
+    head += f"Provides-Extra: asyncio\nRequires-Dist: {_project('asyncio')}; extra == 'asyncio'\n"
     readme = (ROOT / _project("readme")).read_text("utf-8")
     return f"Metadata-Version: 2.1\n{head}Description-Content-Type: text/markdown\n\n{readme}".encode()
 
 
 def _project(key: str) -> str:
-    """Returns a string of pyproject.toml. Python 3.10 has no TOML parser."""
-    match = re.search(rf'^{key} = "(.*)"$', (ROOT / "pyproject.toml").read_text("utf-8"), re.MULTILINE)
+    """Returns a string of pyproject.toml, or the only one in a list. Python 3.10 has no TOML parser."""
+    match = re.search(rf'^{key} = \[?"(.*)"\]?$', (ROOT / "pyproject.toml").read_text("utf-8"), re.MULTILINE)
     if not match:
         raise LookupError(f'pyproject.toml has no line {key} = "..."')
     return match[1]

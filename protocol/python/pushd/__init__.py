@@ -5,9 +5,13 @@
     for event in client.subscribe("orders.*", after="earliest"):
         print(event.topic, event.offset, event.data)
 
-Calls block, and a client may be shared by threads. Retries and gaps are reported to the logger "pushd".
+The calls of Client block, and threads may share it. AsyncClient is for asyncio, and also writes and reads resumable
+streams. Retries and gaps are reported to the logger "pushd".
 """
 
+from ._aio.client import AsyncClient
+from ._aio.stream_reader import StreamReader
+from ._aio.subscription import AsyncSubscription
 from ._client import Client
 from ._errors import DeadLetter, Error, InvalidArgument, Retry
 from ._events import Event, Gap, LeasedEvent, Published, Scheduled
@@ -18,6 +22,8 @@ from ._webhooks import Delivery, verify_webhook
 __version__ = "0.10.1"
 
 __all__ = [
+    "AsyncClient",
+    "AsyncSubscription",
     "Client",
     "DeadLetter",
     "Delivery",
@@ -29,6 +35,7 @@ __all__ = [
     "Published",
     "Retry",
     "Scheduled",
+    "StreamReader",
     "Subscription",
     "create_token",
     "escape_segment",

@@ -4,11 +4,12 @@ import inspect
 import json
 import math
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import Future
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
+from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 from uuid import UUID
@@ -26,10 +27,18 @@ VISIBLE = re.compile(r"[!-~]+")  # what an HTTP header or a URL carries unchange
 LOOPBACK = re.compile(r"(localhost|127(\.\d+){3}|\[::1\]):\d+(/|$)", re.IGNORECASE)
 
 
+def describe(value: object) -> str:
+    """Names the type of a wrong argument, and the likely mistake."""
+    kind = type(value).__name__
+    if inspect.isawaitable(value):
+        return f'{kind}; "await" is missing'
+    return f"{kind}; call it" if inspect.isasyncgenfunction(value) else kind
+
+
 def text(name: str, value: object) -> str:
     """Returns a plain str, also for a subclass that prints differently, such as an Enum's member."""
     if not isinstance(value, str):
-        raise InvalidArgument(f"{name} must be a str, not {type(value).__name__}")
+        raise InvalidArgument(f"{name} must be a str, not {describe(value)}")
     try:
         return value.encode().decode()
     except UnicodeEncodeError:
@@ -153,6 +162,8 @@ def _plain(value: object) -> object:
         return str(value)
     if isinstance(value, Enum):
         return value.value
+    if inspect.isawaitable(value):
+        raise TypeError(f"it has a {describe(value)}")
     raise TypeError(f"convert the {type(value).__name__} to a dict, a list, a str or a number")
 
 
@@ -196,12 +207,18 @@ def header_parameters(headers: object) -> dict[str, str]:
 
 def check_function(name: str, function: Any, *parameters: str) -> None:
     """Checks that calling function with these parameters runs it."""
+    if _is(inspect.iscoroutinefunction, function) or _is_generator(function):
+        raise _deferred(name)
+    check_callback(name, function, *parameters)
+
+
+def check_callback(name: str, function: Any, *parameters: str) -> None:
+    """Like check_function, but function may be async."""
     want = f"{name} must be a function that can be called as {name}({', '.join(parameters)})"
     if not callable(function):
-        raise InvalidArgument(f"{want}, not {type(function).__name__}")
-    for code in function, type(function).__call__:
-        if inspect.iscoroutinefunction(code) or inspect.isasyncgenfunction(code) or inspect.isgeneratorfunction(code):
-            raise _deferred(name)
+        raise InvalidArgument(f"{want}, not {describe(function)}")
+    if _is_generator(function):
+        raise InvalidArgument(f"{name} must not be a generator")
     try:
         inspect.signature(function, follow_wrapped=False).bind(*parameters)
     except TypeError as error:
@@ -210,14 +227,34 @@ def check_function(name: str, function: Any, *parameters: str) -> None:
         pass  # some builtins have no signature
 
 
+def check_async(name: str, function: Any, *parameters: str) -> None:
+    """Like check_function, but function must be async. A lambda cannot be, so only its result can tell."""
+    check_callback(name, function, *parameters)
+    while not _is(inspect.iscoroutinefunction, function) and not _forwards(function):
+        function = function.func if isinstance(function, partial) else getattr(function, "__wrapped__", None)
+        if function is None:
+            raise not_async(name)
+
+
+def not_async(name: str) -> InvalidArgument:
+    return InvalidArgument(
+        f'{name} must be async, or it would block the event loop; define it with "async def", '
+        "and run blocking calls with asyncio.to_thread"
+    )
+
+
 def check_finished(name: str, result: object) -> None:
     """Checks that a callback has done its work, instead of returning work that nobody waits for."""
-    if inspect.iscoroutine(result):
-        result.close()  # or Python warns a second time
-    if inspect.isawaitable(result) or inspect.isasyncgen(result) or inspect.isgenerator(result):
+    if _is_unfinished(result):
         raise _deferred(name)
     if isinstance(result, Future):
         raise InvalidArgument(f"{name} returned a Future; wait for it with result()")
+
+
+def check_awaited(name: str, result: object) -> None:
+    """Like check_finished, for a callback that may be async."""
+    if _is_unfinished(result) or isinstance(result, Future):
+        raise InvalidArgument(f'{name} returned a {type(result).__name__} instead of running it; "await" is missing')
 
 
 def token(value: object) -> str:
@@ -249,8 +286,26 @@ def _node_url(url: str) -> str:
     raise InvalidArgument(f"url is {url[:80]!r}, want one such as https://push.example.com or http://127.0.0.1:7340")
 
 
+def _is(test: Callable[[object], bool], function: object) -> bool:
+    return callable(function) and (test(function) or test(type(function).__call__))
+
+
+def _is_generator(function: object) -> bool:
+    return _is(inspect.isasyncgenfunction, function) or _is(inspect.isgeneratorfunction, function)
+
+
+def _forwards(function: object) -> bool:
+    """Whether it is a lambda that refers to something, which may be an async function."""
+    if not inspect.isfunction(function) or function.__name__ != "<lambda>":
+        return False
+    return bool(function.__code__.co_names or function.__closure__ or function.__defaults__)
+
+
+def _is_unfinished(result: object) -> bool:
+    if isinstance(result, Coroutine):
+        result.close()  # or Python warns a second time
+    return inspect.isawaitable(result) or inspect.isasyncgen(result) or inspect.isgenerator(result)
+
+
 def _deferred(name: str) -> InvalidArgument:
-    return InvalidArgument(
-        f"{name} must not be async or a generator; "
-        "run a coroutine with asyncio.run_coroutine_threadsafe(coroutine, loop).result()"
-    )
+    return InvalidArgument(f"{name} must not be async or a generator; pushd.AsyncClient takes async functions")

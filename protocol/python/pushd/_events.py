@@ -104,6 +104,10 @@ def event_fields(envelope: Any) -> dict[str, Any]:
     }
 
 
+def read_event(envelope: Any) -> Event:
+    return Event(**event_fields(envelope))
+
+
 def read_published(result: Any) -> Published:
     fields = {name: result[name] for name in ("topic", "offset", "epoch", "id", "cursor", "duplicate")}
     return Published(time=_parse_time(result["time"]), **fields)

@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 from . import _arguments
 from ._cluster import Cluster, log, pace_empty_poll
 from ._errors import InvalidArgument
-from ._events import Event, Gap, event_fields, read_gaps
+from ._events import Event, Gap, read_event, read_gaps
 from ._steps import Request, Steps
 
 PAGE_EVENTS = 1000
@@ -17,15 +17,15 @@ PAGE_EVENTS = 1000
 class Pages:
     """A position in some topics, and the events and gaps that were read but not yet passed to the application."""
 
-    def __init__(self, cluster: Cluster, topics: object, after: object) -> None:
+    def __init__(self, cluster: Cluster, topics: object, after: object, **filters: str) -> None:
         names = [_arguments.topic(name, _arguments.PATTERN) for name in _arguments.texts("topic", topics)]
         if not names:
             raise InvalidArgument("topics must have at least one topic or pattern", "bad_topic")
         self._cluster = cluster
-        self._query = urlencode({"topic": names}, doseq=True)
+        self._query = urlencode({"topic": names, **filters}, doseq=True)
         self._cursor = _arguments.start_position(after)
         self._page_cursor = self._cursor  # follows the pending items
-        self._ended = False
+        self.ended = False  # no page follows
         self.pending: deque[Event | Gap] = deque()
 
     @property
@@ -34,7 +34,7 @@ class Pages:
 
     @property
     def finished(self) -> bool:
-        return self._ended and not self.pending
+        return self.ended and not self.pending
 
     def take(self) -> Event | None:
         """Removes and returns the next item if it is an event."""
@@ -68,7 +68,7 @@ class Pages:
             query = f"{self._query}&{urlencode({'after': self._page_cursor})}&deletions=1&limit={PAGE_EVENTS}"
             return Request("GET", f"/v1/events?{query}&wait={wait:g}s", wait=wait)
 
-        items, cursor, self._ended = yield from self._cluster.call(request, _read_page, proven=proven, subscribing=True)
+        items, cursor, self.ended = yield from self._cluster.call(request, _read_page, proven=proven, subscribing=True)
         self.pending.extend(items)
         self._cursor, self._page_cursor = self._page_cursor, cursor
 
@@ -79,5 +79,5 @@ def log_gap(gap: Gap) -> None:
 
 
 def _read_page(page: Any) -> tuple[list[Event | Gap], str, bool]:
-    events = [Event(**event_fields(envelope)) for envelope in page["events"]]
+    events = [read_event(envelope) for envelope in page["events"]]
     return [*read_gaps(page), *events], page["cursor"], page.get("ended", False)

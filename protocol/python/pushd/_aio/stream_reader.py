@@ -1,0 +1,82 @@
+"""The reader behind AsyncClient.read_stream."""
+
+from typing import NoReturn
+
+from .. import _arguments
+from .._cluster import POLL_WAIT, Cluster
+from .._errors import Error, InvalidArgument
+from .._pages import Pages
+from .._streams import Transcript, last_event
+from .driver import Driver
+from .tasks import Errand, join, stop
+
+
+class StreamReader:
+    """An async iterator over the text of a stream. Unlike a generator, it continues after a read that was canceled."""
+
+    def __init__(self, driver: Driver, cluster: Cluster, topic: str, silence: float) -> None:
+        self._driver, self._cluster, self._silence = driver, cluster, silence
+        self._topic = _arguments.topic(topic)
+        self._pages = Pages(cluster, self._topic, "earliest")
+        self._transcript = Transcript(self._topic)
+        self._fetching = Errand(driver.tasks, self._fetch)
+        self._found = False
+        self._failure: Error | None = None  # of the stream itself, so every later read raises it
+
+    async def aclose(self) -> None:
+        """Finishes the iteration, also if another task is waiting for text. The stream's writer continues."""
+        await self._fetching.close()
+
+    async def __aenter__(self) -> "StreamReader":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    def __aiter__(self) -> "StreamReader":
+        return self
+
+    async def __anext__(self) -> str:
+        while not self._fetching.closed and not self._transcript.ended:
+            self._driver.tasks.check_open()
+            if self._failure:
+                raise self._failure
+            if self._pages.pending:
+                text = self._take()
+                if text:
+                    return text
+            elif self._pages.ended:
+                raise self._transcript.gone()
+            else:
+                await self._fetching.finish()
+        raise StopAsyncIteration
+
+    def __iter__(self) -> NoReturn:
+        raise InvalidArgument('iterate over read_stream with "async for"')
+
+    def _take(self) -> str:
+        try:
+            return self._transcript.read(self._pages.pending.popleft())
+        except Error as error:
+            self._failure = error
+            raise
+
+    async def _fetch(self) -> None:
+        if not self._found:
+            last, ended = await self._driver.run(last_event(self._cluster, self._topic))
+            if not last and not ended:
+                raise Error("no_such_topic", f"there is no stream {self._topic}", 404)
+            self._found = True
+        polling = self._driver.tasks.spawn(self._poll())
+        try:
+            if not await join(polling, self._silence):
+                detail = f"the stream {self._topic} was silent for {self._silence:g} s; its writer may have crashed"
+                raise Error("stream_stalled", detail, 504)
+            polling.result()
+        finally:
+            await stop(polling)
+
+    async def _poll(self) -> None:
+        """Returns at any event, such as a heartbeat."""
+        while not self._pages.pending and not self._pages.ended:
+            await self._driver.run(self._pages.poll(POLL_WAIT))

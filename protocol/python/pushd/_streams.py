@@ -1,0 +1,193 @@
+"""The rules of resumable streams, which do no I/O. protocol/wire/testdata/streams.json has their test vectors.
+
+A stream is a topic: a start event, chunks that are JSON strings, and an end with the outcome. This writer ends each
+event's id with its intended offset, so that readers notice a lost chunk.
+"""
+
+import codecs
+import json
+import time
+from collections import deque
+from contextlib import suppress
+from typing import Any, Literal
+from urllib.parse import urlencode
+from uuid import uuid4
+
+from . import _arguments, _calls
+from ._cluster import RESPONSE_TIMEOUT, Cluster
+from ._errors import Error, InvalidArgument
+from ._events import Event, Gap, Published, read_event, read_published
+from ._pages import Pages
+from ._steps import Request, Steps
+
+MAX_EVENT_CHARACTERS = 8192
+MAX_UNACKNOWLEDGED_CHUNKS = 512  # then the writer stops reading its source
+MAX_UNACKNOWLEDGED_CHARACTERS = 8 * MAX_EVENT_CHARACTERS
+JOIN_SECONDS = 0.02  # between the starts of two requests, unless there is a backlog
+HEARTBEAT_SECONDS = 5.0  # a reader misses one that falls between its polls
+
+Outcome = Literal["complete", "stopped"]
+
+
+class Outbox:
+    """The text that a writer has not yet stored, and its requests, of which one runs at a time."""
+
+    def __init__(self, cluster: Cluster, topic: object) -> None:
+        self.topic = _arguments.topic(topic)
+        self._cluster = cluster
+        self._path = f"/v1/topics/{self.topic}/events"
+        self._writer = uuid4()
+        self._offset = 0  # of the last event stored
+        self._chunks: deque[str] = deque()  # each fits into an event
+        self._characters = 0
+        self._last_chunk = self._last_request = 0.0  # when each was sent
+
+    @property
+    def empty(self) -> bool:
+        return not self._chunks
+
+    @property
+    def full(self) -> bool:
+        return len(self._chunks) >= MAX_UNACKNOWLEDGED_CHUNKS or self._characters >= MAX_UNACKNOWLEDGED_CHARACTERS
+
+    def add(self, chunk: object) -> None:
+        if not isinstance(chunk, str):
+            raise InvalidArgument(f"a chunk must be a str, not {_arguments.describe(chunk)}")
+        starts = range(0, len(chunk) or 1, MAX_EVENT_CHARACTERS)  # an empty chunk counts, or they could come forever
+        self._chunks.extend(chunk[start : start + MAX_EVENT_CHARACTERS] for start in starts)
+        self._characters += len(chunk)
+
+    def seconds_until_due(self) -> float:
+        """Returns when send has something to do."""
+        if self.full or self._characters >= MAX_EVENT_CHARACTERS:
+            return 0
+        due = self._last_request + HEARTBEAT_SECONDS if self.empty else self._last_chunk + JOIN_SECONDS
+        return due - time.monotonic()
+
+    def claim(self) -> Steps[Pages | None]:
+        """Returns a subscription to the topic's end, or None if the stream was stopped before it began."""
+        try:
+            start = yield from self._append(None, {"If-Match": '"0"'}, type="start")
+        except Error as error:
+            if error.code not in ("offset_mismatch", "topic_ended"):
+                raise
+        else:
+            return Pages(self._cluster, self.topic, start.cursor, type="start")  # an end passes every filter
+        last, _ = yield from last_event(self._cluster, self.topic)
+        if last and last.end and last.offset == 1:
+            return None
+        raise Error("stream_exists", f"the stream {self.topic} already exists", 409)
+
+    def send(self) -> Steps[None]:
+        """Stores the oldest chunks as one event. Without any text, it sends a heartbeat if that is due."""
+        count = size = 0
+        for chunk in self._chunks:
+            if size + len(chunk) > MAX_EVENT_CHARACTERS:
+                break
+            count, size = count + 1, size + len(chunk)
+        if size:
+            self._last_chunk = time.monotonic()
+            text = "".join(self._chunks[n] for n in range(count))
+            body = json.dumps(text, ensure_ascii=False).encode(errors="backslashreplace")  # of half a surrogate pair
+            stored = yield from self._append(body, {"Content-Type": "application/json"})
+            if stored.offset != self._offset:
+                raise Error("stream_failed", f"the stream {self.topic} was deleted or has a second writer", 409)
+        elif time.monotonic() >= self._last_request + HEARTBEAT_SECONDS:
+            yield from self._heartbeat()
+        self._characters -= size
+        for _ in range(count):
+            self._chunks.popleft()
+
+    def complete(self) -> Steps[Outcome]:
+        ended = yield from self._end("complete")
+        if ended.duplicate:  # of another party's end, or of an earlier attempt
+            last, _ = yield from last_event(self._cluster, self.topic, ended.offset)
+            if not last or last.data != "complete":
+                return "stopped"
+        return "complete"
+
+    def fail(self) -> Steps[object]:
+        return self._end("failed")
+
+    def _append(self, body: bytes | None, headers: dict[str, str], **query: str) -> Steps[Published]:
+        self._last_request = time.monotonic()
+        path = f"{self._path}?{urlencode({'id': f'{self._writer}.{self._offset + 1}'} | query)}"
+        stored = yield from self._cluster.send(Request("POST", path, body, headers), read_published)
+        self._offset += 1
+        return stored
+
+    def _heartbeat(self) -> Steps[None]:
+        """The payload is empty, so that a page which appends every event's data is unaffected."""
+        self._last_request = time.monotonic()
+        request = Request("POST", self._path + "?type=heartbeat", None, {"Pushd-Ack": "none"}, any_response=True)
+        try:
+            yield from self._cluster.call(lambda _: request, str, deadline=self._last_request + RESPONSE_TIMEOUT)
+        except Error as error:  # the next one replaces it
+            if error.code == "topic_ended":
+                raise
+
+    def _end(self, outcome: str) -> Steps[Published]:
+        """If it is refused, as without the permission end, an event of the type failed tells the readers."""
+        try:
+            return (yield from _calls.end(self._cluster, self.topic, outcome))
+        except Error as error:
+            if not error.temporary:
+                with suppress(Error):
+                    yield from _calls.publish(self._cluster, self.topic, "", "failed", None, None, {})
+            raise
+
+
+class Transcript:
+    """What the events of a stream add to its text."""
+
+    def __init__(self, topic: str) -> None:
+        self._topic = topic
+        self._offset = 0
+        self._numbered = False
+        self._pairs = codecs.getincrementaldecoder("utf-16-le")("replace")  # JavaScript may split one between chunks
+        self.ended = False
+
+    def read(self, item: Event | Gap) -> str:
+        """Raises if the item fails the stream."""
+        if isinstance(item, Event) and not item.offset:
+            return ""  # ephemeral
+        self._offset += 1
+        if isinstance(item, Gap) or item.offset != self._offset:
+            raise self.gone()
+        if item.offset == 1:
+            self._numbered = item.id.endswith(".1")
+        if problem := self._problem(item):
+            raise Error("stream_failed", f"the stream {self._topic} {problem}", 502)
+        self.ended = item.end
+        text = "" if item.end or item.type in ("start", "heartbeat") else item.data
+        return self._pairs.decode(text.encode("utf-16-le", "surrogatepass"), final=item.end)
+
+    def gone(self) -> Error:
+        pattern = "".join(self._topic.rpartition(".")[:2]) + "**" if "." in self._topic else self._topic
+        detail = f"part of the stream {self._topic} has expired or was deleted; a retention policy keeps it"
+        return Error("events_gone", f"{detail}: pushctl policies set '{pattern}' --max-events unlimited", 410)
+
+    def _problem(self, event: Event) -> str | None:
+        if (event.data if event.end else event.type) == "failed":
+            return "has failed in its writer; see the writer's log"
+        if event.end:
+            return None  # anyone may stop a stream, so its id has no number
+        if self._numbered and not event.id.endswith(f".{event.offset}"):
+            return f"has lost a chunk or has a second writer: event {event.offset} has the id {event.id!r}"
+        if event.type == "start" and event.offset != 1:
+            return f"starts again at event {event.offset}; give each stream a new topic"
+        if event.type not in ("start", "heartbeat") and not isinstance(event.data, str):
+            return f"has no string in event {event.offset}; publish each chunk as text or as a JSON string"
+        return None
+
+
+def last_event(cluster: Cluster, topic: str, offset: int = 1) -> Steps[tuple[Event | None, bool]]:
+    """Returns the topic's last stored event, and whether the topic has ended. A lagging replica must have offset."""
+
+    def read(page: Any) -> tuple[Event | None, bool]:
+        last = read_event(page["events"][-1]) if page["events"] else None
+        if not page["up_to_date"] and (not last or last.offset < offset):
+            raise Error("no_leader", f"no node knows the state of the stream {topic}", 503)
+        return last, page.get("ended", False)
+
+    return cluster.send(Request("GET", f"/v1/topics/{topic}/events?after=-1"), read)
