@@ -1,15 +1,23 @@
-// Decides when a change of a hook is rendered: a few immediately, and the rest of a burst together.
+// Decides when a change of a hook is rendered: the first ones of a burst immediately, and the rest together.
 //
 // React renders an external store's change in a microtask, and a subscription delivers its backlog in microtasks too.
 // A render per event would thus never return to the event loop, and React throws after 50 that leave an update pending.
-// The rest are therefore ordinary state updates, which React's scheduler combines and act() flushes. No timer is involved.
+// A deferred change is an ordinary state update, so React's scheduler or act() shows it whatever becomes of the counters
+// here. They are shared by all hooks, because React counts per root. DESIGN.md has the reasons.
 
 import { useInsertionEffect, useMemo, useReducer } from "react";
 
-const MAX_IMMEDIATE_RENDERS = 3; // in a row, of all hooks together, because React counts per root
+const LEADING_RENDERS = 2; // of a burst; one more follows at its end
+const MAX_RENDERS_PER_TASK = 12; // immediate ones
+const BURST_PAUSE_TURNS = 50; // microtasks without a change that end a burst; an event takes fewer on every transport
 
-let immediateRenders = 0;
+const { setTimeout: realSetTimeout } = globalThis; // a test may replace it later
+
+let rendersInBurst = 0, rendersInTask = 0, turnsUntilPause = 0;
+let taskFinishing = false;
 let renderPending = false; // further changes join the immediate render that React has queued
+/** @type {Map<unknown, () => void>} how to render each hook that has a deferred change */
+const deferred = new Map();
 
 /**
  * Returns a stable function that renders the component, immediately by calling notify, or else later. It never throws.
@@ -17,35 +25,60 @@ let renderPending = false; // further changes join the immediate render that Rea
  */
 export function useRenderRequest() {
   const [deferrals, defer] = useReducer((/** @type {number} */ count) => count + 1, 0);
-  useInsertionEffect(() => {
-    if (deferrals) endBurst(); // React's scheduler has had its turn
-  }, [deferrals]);
+  useInsertionEffect(() => () => void deferred.delete(defer), [deferrals]); // React was first, or the component is gone
   return useMemo(() => (notify) => {
-    const immediate = claimImmediateRender();
+    extendBurst();
+    const immediate = renderPending || rendersInBurst < LEADING_RENDERS && claimRender();
     const requested = immediate && attempt(notify);
-    if (!requested) attempt(defer);
+    if (requested) return;
+    deferred.set(defer, notify);
+    attempt(defer);
   }, []);
 }
 
-function claimImmediateRender() {
-  if (renderPending) return true;
-  if (immediateRenders === MAX_IMMEDIATE_RENDERS) return false;
-  if (immediateRenders === 0) endBurstInNextTask();
-  immediateRenders++;
+function extendBurst() {
+  const running = turnsUntilPause > 0;
+  turnsUntilPause = BURST_PAUSE_TURNS;
+  if (!running) finishBurst();
+}
+
+/** Waits until the changes pause, and renders the deferred ones without waiting for React's scheduler. */
+async function finishBurst() {
+  for (; turnsUntilPause > 0; turnsUntilPause--) await undefined;
+  const notifications = [...deferred.values()];
+  deferred.clear();
+  const immediate = notifications.length > 0 && claimRender();
+  rendersInBurst = 0;
+  if (immediate) notifications.forEach(attempt);
+  finishTask(); // only now, so that it delays no render of a single event
+}
+
+function finishTask() {
+  if (taskFinishing) return;
+  taskFinishing = true;
+  inNextTask(() => {
+    taskFinishing = false;
+    rendersInTask = 0;
+  });
+}
+
+/** Counts an immediate render, unless this task has had all that it may. */
+function claimRender() {
+  if (rendersInTask === MAX_RENDERS_PER_TASK) return false;
+  rendersInTask++;
+  rendersInBurst++;
   renderPending = true;
   Promise.resolve().then(() => { renderPending = false; });
   return true;
 }
 
-function endBurst() { immediateRenders = 0; }
-
-/** Without MessageChannel, as in React Native, only a deferred render ends a burst. */
-function endBurstInNextTask() {
-  if (typeof MessageChannel !== "function") return;
+/** A message is neither throttled in a hidden tab nor held by fake timers. React Native and Jest have only timers. @param {() => void} run */
+function inNextTask(run) {
+  if (typeof MessageChannel !== "function") return void realSetTimeout(run, 0);
   const { port1, port2 } = new MessageChannel();
   port1.onmessage = () => {
     port1.close(); // an open port keeps Node running
-    endBurst();
+    run();
   };
   port2.postMessage(null);
 }

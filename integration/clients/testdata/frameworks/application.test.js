@@ -33,7 +33,8 @@ const Count = () => h("p", {}, `${useEvents(client, "a", { limit: 1000 }).events
 const useSum = () => useLiveState(client, "a", { load: () => 0, reduce: (sum, { data }) => sum + data });
 
 describe.each(["with MessageChannel", "without MessageChannel, as in Jest and React Native"])("%s", (runtime) => {
-  beforeEach(() => {
+  beforeEach(async () => {
+    await new Promise((resolve) => setTimeout(resolve)); // each test begins in a task of its own
     vi.stubGlobal("IS_REACT_ACT_ENVIRONMENT", true);
     if (runtime.startsWith("without")) vi.stubGlobal("MessageChannel", undefined);
     vi.useFakeTimers();
@@ -82,6 +83,17 @@ describe.each(["with MessageChannel", "without MessageChannel, as in Jest and Re
     emit(range(100));
     await act(async () => {});
     screen.getByText("100 events");
+  });
+
+  test.each([1, 100])("without act, %i events are shown once the timers have advanced", async (count) => {
+    render(h(Count));
+    await connect();
+    vi.stubGlobal("IS_REACT_ACT_ENVIRONMENT", false); // as in Vitest without globals
+    for (const round of range(3)) {
+      emit(range(count));
+      await vi.advanceTimersByTimeAsync(0);
+      screen.getByText(`${count * (round + 1)} events`);
+    }
   });
 
   test("each update is shown after a synchronous act, also after a burst", async () => {

@@ -33,6 +33,15 @@ const scenarios = {
     }
   },
 
+  async "a handler that waits without leaving its task causes no error"(client, topic) {
+    await publishAll(client, topic, BURST);
+    async function onEvent() {
+      for (let turn = 0; turn < 200; turn++) await undefined;
+    }
+    const view = mount(h(Last, { client, topic, onEvent }));
+    await until(() => view.textContent === "599");
+  },
+
   async "a page of events takes a few renders"(client, topic) {
     await publishAll(client, topic, BURST);
     let renders = 0;

@@ -7,7 +7,12 @@ import { mount, pause, publishAll, range, unmountAll, until } from "./page.js";
 
 const SAMPLES = 100;
 const token = (i) => (i % 40 === 39 ? "end.\n\n" : i % 7 ? `word${i} ` : `**bold${i}** `);
-const mean = (values) => values.reduce((sum, value) => sum + value) / values.length;
+
+/** The mean of the middle half. It ignores a busy machine's pauses, and is finer than the browser's clock. */
+function middleMean(values) {
+  const middle = values.toSorted((a, b) => a - b).slice(values.length / 4, -values.length / 4);
+  return middle.reduce((sum, value) => sum + value) / middle.length;
+}
 
 const figures = {
   async renders(client, topic) {
@@ -39,8 +44,8 @@ const figures = {
     return longestFreeze(client, topic).finally(() => writer.terminate());
   },
 
-  "event-µs": (client, topic) => meanDelay(client, topic, () => client.publish(topic, 1)),
-  "update-µs": (client, topic) => meanDelay(client, topic, (update, count) => update(count)),
+  "event-µs": (client, topic) => commitDelay(client, topic, () => client.publish(topic, 1)),
+  "update-µs": (client, topic) => commitDelay(client, topic, (update, count) => update(count)),
 };
 
 /** The longest time between two runs of a 5 ms timer, until the page shows the last token as Markdown. */
@@ -59,7 +64,7 @@ async function longestFreeze(client, topic) {
 }
 
 /** The time from a single change of the state to its commit. */
-async function meanDelay(client, topic, cause) {
+async function commitDelay(client, topic, cause) {
   const delays = [];
   let changedAt, live;
   function count(n) {
@@ -79,7 +84,7 @@ async function meanDelay(client, topic, cause) {
     await cause(live.update, count);
     await until(() => delays.length > i);
   }
-  return mean(delays);
+  return middleMean(delays);
 }
 
 export const names = () => Object.keys(figures).join("\n");
