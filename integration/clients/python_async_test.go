@@ -15,11 +15,13 @@ import (
 // asyncPython is the path of a Python that has aiohttp.
 type asyncPython string
 
-var (
-	oldestPython  = asyncPython(filepath.Join(tool.PythonBin(), "python3"))
-	newestPython  = asyncPython(tool.NewestPython())
-	oldestAiohttp = asyncPython("/usr/bin/python3") // Debian's
-)
+var oldestPython = asyncPython(filepath.Join(tool.PythonBin(), "python3"))
+
+var asyncPythons = map[string]asyncPython{
+	"oldest":         oldestPython,
+	"newest":         asyncPython(tool.NewestPython()),
+	"oldest aiohttp": "/usr/bin/python3", // Debian's
+}
 
 func (p asyncPython) command(t testing.TB, args ...string) *exec.Cmd {
 	t.Helper()
@@ -33,7 +35,7 @@ func (p asyncPython) command(t testing.TB, args ...string) *exec.Cmd {
 
 // onEveryPython runs a script with each version of asyncio and aiohttp, one after another.
 func onEveryPython(t *testing.T, script string, env ...string) {
-	for name, python := range map[string]asyncPython{"oldest": oldestPython, "newest": newestPython, "oldest aiohttp": oldestAiohttp} {
+	for name, python := range asyncPythons {
 		t.Run(name, func(t *testing.T) {
 			cmd := python.command(t, script)
 			cmd.Env = append(cmd.Env, env...)
@@ -42,13 +44,12 @@ func onEveryPython(t *testing.T, script string, env ...string) {
 	}
 }
 
-// TestPythonPassesItsUnitTests runs them on the oldest Python.
-func TestPythonAsyncClientPassesItsUnitTestsOnOtherVersions(t *testing.T) {
+func TestPythonAsyncClientPassesItsUnitTests(t *testing.T) {
 	t.Parallel()
-	for name, python := range map[string]asyncPython{"newest": newestPython, "oldest aiohttp": oldestAiohttp} {
+	for name, python := range asyncPythons {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			out := wantSuccess(t, python.command(t, "-m", "unittest", "discover", "-s", "tests", "-p", "test_async_*.py"))
+			out := wantSuccess(t, python.command(t, "-m", "unittest", "discover", "-s", "tests/aio"))
 			if strings.Contains(out, "Ran 0 tests") {
 				t.Errorf("got no tests:\n%s", out)
 			}

@@ -131,17 +131,13 @@ class Cluster:
     def _attempt(
         self, node: int, request: Request, read: Callable[[Any], T], timeout: float, deadline: float
     ) -> Steps[T]:
-        def send(token: str) -> Send:
-            limit = timeout + len(request.body or b"") * UPLOAD_PER_BYTE
-            return Send(node, request, token, min(limit, max(deadline - time.monotonic(), FIRST_PAUSE)))
-
         url = self._urls[node]
         token = yield GetToken(None, deadline)
-        response: Response = yield send(token)
+        response: Response = yield _send(node, request, token, timeout, deadline)
         if response.status in (401, 403):
             renewed = yield GetToken(token, deadline)
             if renewed != token:
-                response = yield send(renewed)
+                response = yield _send(node, request, renewed, timeout, deadline)
         if response.status >= 300:
             raise refusal(url, response)
         try:
@@ -198,6 +194,11 @@ def _asked_pause(error: Error, failures: int, nodes: int) -> float:
 
 def pace_empty_poll(began: float) -> Pause:
     return Pause(began + SHORTEST_EMPTY_POLL - time.monotonic())
+
+
+def _send(node: int, request: Request, token: str, timeout: float, deadline: float) -> Send:
+    limit = timeout + len(request.body or b"") * UPLOAD_PER_BYTE
+    return Send(node, request, token, min(limit, max(deadline - time.monotonic(), FIRST_PAUSE)))
 
 
 def _content(response: Response) -> Any:

@@ -105,7 +105,9 @@ def event_fields(envelope: Any) -> dict[str, Any]:
 
 
 def read_event(envelope: Any) -> Event:
-    return Event(**event_fields(envelope))
+    event = object.__new__(Event)  # the constructor of a frozen class takes longer than parsing the JSON
+    object.__setattr__(event, "__dict__", event_fields(envelope))
+    return event
 
 
 def read_published(result: Any) -> Published:
@@ -154,5 +156,7 @@ def _parse_long_int(digits: str) -> int | Decimal:
 
 def _parse_time(text: str) -> datetime:
     """Python 3.10 parses neither Z nor nanoseconds."""
+    if text[-1] == "Z":  # as nodes send it
+        return datetime.fromisoformat(f"{text[:19]}.{text[20:-1]:0<6.6}+00:00")
     text = re.sub(r"\.(\d+)", lambda fraction: f".{fraction[1]:0<6.6}", text)
-    return datetime.fromisoformat(text.replace("Z", "+00:00"))
+    return datetime.fromisoformat(text)

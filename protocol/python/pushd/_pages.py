@@ -1,9 +1,9 @@
 """The rules of a subscription, for both clients: what is polled, and what a page means for the cursor."""
 
 import time
-from collections import deque
+from functools import partial
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import quote_plus, urlencode
 
 from . import _arguments
 from ._cluster import Cluster, log, pace_empty_poll
@@ -26,7 +26,7 @@ class Pages:
         self._cursor = _arguments.start_position(after)
         self._page_cursor = self._cursor  # follows the pending items
         self.ended = False  # no page follows
-        self.pending: deque[Event | Gap] = deque()
+        self.pending: list[Event | Gap] = []  # the next item comes last; an empty deque takes a kilobyte
 
     @property
     def cursor(self) -> str:
@@ -38,39 +38,38 @@ class Pages:
 
     def take(self) -> Event | None:
         """Removes and returns the next item if it is an event."""
-        if not self.pending or isinstance(event := self.pending[0], Gap):
+        if not self.pending or isinstance(event := self.pending[-1], Gap):
             return None
         self._cursor = event.cursor or self._cursor
-        self.pending.popleft()
+        self.pending.pop()
         return event
 
     def gap(self) -> Gap | None:
         """Returns the next item if it is a gap. The cursor stays before it until pass_gap, in case on_gap raises."""
-        return item if self.pending and isinstance(item := self.pending[0], Gap) else None
+        return item if self.pending and isinstance(item := self.pending[-1], Gap) else None
 
     def pass_gap(self) -> None:
-        self.pending.popleft()
+        self.pending.pop()
 
     def start(self) -> Steps[None]:
         """Turns "latest" into a cursor, so that no event published from now on is missed."""
-        return self._read(0, proven=False)
+        return self.poll(0, first=True)
 
-    def poll(self, wait: float) -> Steps[None]:
+    def poll(self, wait: float, first: bool = False) -> Steps[None]:
         """Reads the next page. Nothing may be pending."""
-        began = time.monotonic()
-        yield from self._read(wait, proven=True)
-        if not self.pending:
+        began, request = time.monotonic(), partial(self._request, wait)
+        items, cursor, self.ended = yield from self._cluster.call(
+            request, _read_page, proven=not first, subscribing=True
+        )
+        self.pending = items[::-1]
+        self._cursor, self._page_cursor = self._page_cursor, cursor
+        if not items and not first:
             yield pace_empty_poll(began)
 
-    def _read(self, longest_wait: float, proven: bool) -> Steps[None]:
-        def request(failures: int) -> Request:
-            wait = 0 if failures else longest_wait  # without a wait, a silent node is left soon
-            query = f"{self._query}&{urlencode({'after': self._page_cursor})}&deletions=1&limit={PAGE_EVENTS}"
-            return Request("GET", f"/v1/events?{query}&wait={wait:g}s", wait=wait)
-
-        items, cursor, self.ended = yield from self._cluster.call(request, _read_page, proven=proven, subscribing=True)
-        self.pending.extend(items)
-        self._cursor, self._page_cursor = self._page_cursor, cursor
+    def _request(self, longest_wait: float, failures: int) -> Request:
+        wait = 0 if failures else longest_wait  # without a wait, a silent node is left soon
+        query = f"{self._query}&after={quote_plus(self._page_cursor)}&deletions=1&limit={PAGE_EVENTS}"
+        return Request("GET", f"/v1/events?{query}&wait={wait:g}s", wait=wait)
 
 
 def log_gap(gap: Gap) -> None:

@@ -2,15 +2,14 @@
 
 import asyncio
 import gc
-import importlib.util
 import socket
 import unittest
 import warnings
 
+import aiohttp  # noqa: F401 - so that its import is outside the checks for warnings
+
 import pushd
 from fake import PATIENCE, Case
-
-needs_aiohttp = unittest.skipUnless(importlib.util.find_spec("aiohttp"), "aiohttp is not installed")
 
 
 def loop_sockets():
@@ -66,20 +65,19 @@ class Source:
         self.closed = True
 
 
-@needs_aiohttp
 class AsyncCase(Case, unittest.IsolatedAsyncioTestCase):
     """Runs in asyncio's debug mode, and fails if a task, a socket or a warning is left once its clients are closed."""
+
+    tolerated = None  # the text of a complaint
 
     async def asyncSetUp(self):
         loop = asyncio.get_running_loop()
         self.assertTrue(loop.get_debug())
         loop.slow_callback_duration = PATIENCE
+        self.patch("linecache.checkcache", lambda *_: None)  # debug mode would check each file of each stack it saves
         for module in "driver", "worker", "stream_writer":
             self.patch(f"pushd._aio.{module}.CLEANUP_SECONDS", PATIENCE)
-        importlib.import_module("aiohttp")
-        gc.collect()
-        gc.freeze()  # so that the search for sockets is quick
-        self.addCleanup(gc.unfreeze)
+        gc.freeze()  # so that collecting garbage and searching for sockets are quick
         self.clients, self.tasks, self.complaints = [], [], []
         loop.set_exception_handler(lambda _, context: self.complaints.append(context))
         recording = warnings.catch_warnings()
@@ -97,7 +95,7 @@ class AsyncCase(Case, unittest.IsolatedAsyncioTestCase):
         self.assertEqual(asyncio.all_tasks(), {asyncio.current_task()})
         self.clients = self.tasks = None
         gc.collect()
-        self.assertEqual(self.complaints, [])
+        self.assertEqual([one for one in self.complaints if not self.tolerated or self.tolerated not in str(one)], [])
 
     def client(self, *args, **kwargs):
         self.clients.append(pushd.AsyncClient(*args, **kwargs))

@@ -1,1 +1,1 @@
-"""AsyncClient, which drives the shared rules on an event loop. Only http imports aiohttp."""
+"""AsyncClient, which drives the shared rules on an event loop. Only http and connector import aiohttp."""

@@ -4,11 +4,11 @@ import asyncio
 import inspect
 import math
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from .. import _arguments, _cluster
-from .._cluster import FIRST_PAUSE, Token, token_failure, token_overdue, unreachable
+from .._cluster import FIRST_PAUSE, Token, token_failure, token_overdue
 from .._errors import Error
 from .._route import Route
 from .._steps import GetToken, Send, Step, Steps
@@ -109,17 +109,12 @@ class Driver:
                 await node.close()
         await asyncio.sleep(0)  # in which the transports close their sockets
 
-    async def _perform(self, step: Step) -> object:
+    def _perform(self, step: Step) -> Awaitable[object]:
         if isinstance(step, GetToken):
-            return await self._tokens.current(step)
+            return self._tokens.current(step)
         if isinstance(step, Send):
-            node = self._nodes[step.node]
-            try:
-                return await node.exchange(step)
-            except OSError as error:
-                raise unreachable(node.route.url, error) from error
-        await self._pause(step.seconds)
-        return None
+            return self._nodes[step.node].exchange(step)
+        return self._pause(step.seconds)
 
     async def _pause(self, seconds: float) -> None:
         sleeping = self.tasks.spawn(asyncio.sleep(seconds))  # a task, so that close interrupts it

@@ -1,70 +1,20 @@
 """HTTP exchanges with one node, on aiohttp. Redirects are not followed: they would leak the token."""
 
-import asyncio
 import inspect
-import time
-from contextvars import ContextVar
+from collections.abc import Awaitable
 from typing import Any
-from weakref import WeakSet
 
 import aiohttp
-from aiohttp.connector import Connection
 from yarl import URL
 
-from .._route import IDLE_SECONDS, MAX_RESPONSE_BYTES, Route
+from .._cluster import unreachable
+from .._route import MAX_RESPONSE_BYTES, Route
 from .._steps import Response, Send, Unsent
-from .tasks import Tasks, join, stop
+from .connector import Attempt, Connector
+from .tasks import Tasks
 
 MAX_HEADER_BYTES = 1 << 16  # as in http.client; the Link header of a poll repeats its topics
 MAX_PLAIN_BODY_BYTES = 1 << 20  # aiohttp warns about more
-
-
-class _Attempt:
-    """How far a request has come."""
-
-    def __init__(self, send: Send) -> None:
-        self.send = send
-        self.connection: Connection | None = None
-        self.reused = False
-        self.expiry = time.monotonic() + send.timeout
-
-    def progress(self) -> None:
-        self.expiry = time.monotonic() + self.send.silence
-
-
-_attempt: ContextVar[_Attempt] = ContextVar("attempt")  # of the current task
-
-
-class _Connector(aiohttp.TCPConnector):
-    """A pool without a limit, so that long polls delay no other request. It tells an attempt about its connection."""
-
-    def __init__(self, route: Route, pooled: bool) -> None:
-        options: dict[str, Any] = {"keepalive_timeout": IDLE_SECONDS} if pooled else {"force_close": True}
-        if route.ssl_context:
-            options["ssl"] = route.ssl_context
-        super().__init__(limit=0, **options)
-        self.busy_protocols: WeakSet[Any] = WeakSet()
-        self.idle_protocols: WeakSet[Any] = WeakSet()
-
-    async def connect(self, *args: Any, **kwargs: Any) -> Connection:
-        attempt = _attempt.get()
-        if attempt.connection and not attempt.reused:  # aiohttp would repeat even a PUT or a DELETE
-            raise aiohttp.ServerDisconnectedError
-        connection = await super().connect(*args, **kwargs)
-        protocol = connection.protocol
-        attempt.connection, attempt.reused = connection, protocol in self.idle_protocols
-        attempt.progress()
-        self.idle_protocols.discard(protocol)
-        self.busy_protocols.add(protocol)
-        connection.add_callback(lambda: self._retire(protocol))
-        return connection
-
-    def _retire(self, protocol: Any) -> None:
-        self.busy_protocols.discard(protocol)
-        if self.force_close:
-            _abort(protocol)
-        else:
-            self.idle_protocols.add(protocol)
 
 
 class _LargeBody:
@@ -88,62 +38,43 @@ class Node:
         self._tasks = tasks
         self._proxy = route.proxy and "http://" + route.proxy.netloc.rpartition("@")[2]
         self._sessions: dict[bool, aiohttp.ClientSession] = {}  # by whether it pools connections
-        self._connectors: list[_Connector] = []
+        self._connectors: list[Connector] = []
 
     def abort(self) -> None:
-        """Drops all connections."""
+        """Drops all connections, which fails their requests."""
         for connector in self._connectors:
-            _abort(*connector.busy_protocols, *connector.idle_protocols)
+            connector.abort_all()
 
     async def close(self) -> None:
         for session in self._sessions.values():
             await session.close()
 
-    async def exchange(self, send: Send) -> Response:
-        """Raises OSError, also if the node is silent for too long."""
-        # The failure of an idle connection would leave it unknown whether the node has seen the request.
-        attempt = _Attempt(send)
+    async def exchange(self, send: Send, stale: OSError | None = None) -> Response:
+        """Raises the Error unreachable, also if the node is silent. stale is how an idle connection has just failed."""
+        attempt = Attempt(send)
         try:
-            return await self._supervise(attempt, pooled=not send.request.once)
-        except ConnectionError as error:
-            if not attempt.reused or self._tasks.closed:
-                raise
-            try:  # the node may have closed it while it was idle
-                return await self._supervise(_Attempt(send), pooled=False)
-            except Unsent:
-                raise error from None  # it may also have crashed while serving the request
-
-    async def _supervise(self, attempt: _Attempt, pooled: bool) -> Response:
-        """Times a task of its own: aiohttp's timeouts miss a stalled upload, and can swallow a cancellation."""
-        task = self._tasks.spawn(self._request(attempt, self._session(pooled)))
-        try:
-            while not task.done() and (left := attempt.expiry - time.monotonic()) > 0:
-                await join(task, left if attempt.connection else min(left, attempt.send.silence))
-        finally:
-            if not task.done():
-                _abort(attempt.connection and attempt.connection.protocol)
-                await stop(task)
-        if task.cancelled():
-            if not attempt.connection:
-                raise Unsent("timed out")
+            with attempt:
+                # The failure of an idle connection would leave it unknown whether the node has seen the request.
+                response = await self._request(send, pooled=not (stale or send.request.once))
+                return await _read(response, attempt)
+        except Exception as error:  # noqa: BLE001 - aiohttp also reports a lost connection as a RuntimeError
+            failure = _explain(error, attempt)
+        if attempt.timed_out:
             for connector in self._connectors:
-                _abort(*connector.idle_protocols)  # the path is lost, so they are dead too
-            raise TimeoutError("timed out")
-        try:
-            return task.result()
-        except Exception as error:  # aiohttp also reports a lost connection as a RuntimeError or an AssertionError
-            # The text of a ClientResponseError has the URL, whose query may hold a credential.
-            reason = f"{error.status} {error.message}" if isinstance(error, aiohttp.ClientResponseError) else str(error)
-            raise (ConnectionError if attempt.connection else Unsent)(reason or type(error).__name__) from error
+                connector.abort_idle()  # the path is lost, so they are dead too
+        elif attempt.reused and not self._tasks.closed:  # the node may have closed it while it was idle
+            return await self.exchange(send, failure)
+        if stale and isinstance(failure, Unsent):
+            failure = stale  # it may also have crashed while serving the request
+        raise unreachable(self.route.url, failure) from failure
 
-    async def _request(self, attempt: _Attempt, session: aiohttp.ClientSession) -> Response:
-        _attempt.set(attempt)
-        request = attempt.send.request
-        headers = {"Accept-Encoding": "identity"} | self.route.headers(attempt.send)
+    def _request(self, send: Send, pooled: bool) -> Awaitable[aiohttp.ClientResponse]:
+        request = send.request
+        headers = {"Accept-Encoding": "identity"} | self.route.headers(send)
         data: bytes | _LargeBody | None = request.body
         if request.body and len(request.body) > MAX_PLAIN_BODY_BYTES:
             data, headers["Content-Length"] = _LargeBody(request.body), str(len(request.body))
-        async with session.request(
+        return self._session(pooled).request(
             request.method,
             URL(self.route.url + request.path, encoded=True),
             data=data,
@@ -152,19 +83,13 @@ class Node:
             allow_redirects=False,
             proxy=self._proxy,
             proxy_headers=self.route.tunnel_headers(),
-        ) as response:
-            parts, size = [], 0
-            while size < MAX_RESPONSE_BYTES and not response.content.at_eof():
-                attempt.progress()
-                parts.append(await response.content.readany())
-                size += len(parts[-1])
-            return Response(response.status, response.headers, b"".join(parts))
+        )
 
     def _session(self, pooled: bool) -> aiohttp.ClientSession:
         if pooled not in self._sessions:
             known = inspect.signature(aiohttp.ClientSession).parameters  # aiohttp 3.8 has fixed limits
             limits: dict[str, Any] = {n: MAX_HEADER_BYTES for n in ("max_line_size", "max_field_size") if n in known}
-            self._connectors.append(_Connector(self.route, pooled))
+            self._connectors.append(Connector(self.route, self._tasks, pooled))
             self._sessions[pooled] = aiohttp.ClientSession(
                 connector=self._connectors[-1],
                 timeout=aiohttp.ClientTimeout(total=None),
@@ -175,9 +100,25 @@ class Node:
         return self._sessions[pooled]
 
 
-def _abort(*protocols: Any) -> None:
-    """An orderly close would keep the socket until the node has taken all data, or has confirmed the end of TLS."""
-    for protocol in protocols:
-        transport: asyncio.Transport | None = None if protocol is None else protocol.transport
-        if transport and not transport.is_closing():
-            transport.abort()
+async def _read(response: aiohttp.ClientResponse, attempt: Attempt) -> Response:
+    parts, size = [], 0
+    try:
+        while size < MAX_RESPONSE_BYTES and not response.content.at_eof():
+            attempt.progress()
+            parts.append(await response.content.readany())
+            size += len(parts[-1])
+    finally:
+        response.release()  # not async with, whose exit can swallow a cancellation before Python 3.11
+    if attempt.timed_out:
+        raise TimeoutError  # a body without a length looks complete
+    return Response(response.status, response.headers, b"".join(parts))
+
+
+def _explain(error: Exception, attempt: Attempt) -> OSError:
+    if attempt.timed_out:
+        return TimeoutError("timed out")
+    # The text of a ClientResponseError has the URL, whose query may hold a credential.
+    reason = f"{error.status} {error.message}" if isinstance(error, aiohttp.ClientResponseError) else str(error)
+    failure = (ConnectionError if attempt.connection else Unsent)(reason or type(error).__name__)
+    failure.__cause__ = error
+    return failure

@@ -48,7 +48,8 @@ class StreamReader:
             elif self._pages.ended:
                 raise self._transcript.gone()
             else:
-                await self._fetching.finish()
+                await self._fetching.wait()
+                self._fetching.collect()
         raise StopAsyncIteration
 
     def __iter__(self) -> NoReturn:
@@ -56,7 +57,7 @@ class StreamReader:
 
     def _take(self) -> str:
         try:
-            return self._transcript.read(self._pages.pending.popleft())
+            return self._transcript.read(self._pages.pending.pop())
         except Error as error:
             self._failure = error
             raise

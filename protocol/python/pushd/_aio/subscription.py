@@ -45,28 +45,27 @@ class AsyncSubscription:
         return self
 
     async def __anext__(self) -> Event:
-        tasks = self._driver.tasks
-        tasks.check_loop()
-        while not (self._advancing.closed or tasks.closed):
+        while not (self._advancing.closed or self._driver.tasks.closed):
             event = self._pages.take()
             if event:
                 return event  # without an await since take, so the caller cannot have been canceled in between
             if self._pages.finished:
                 break
-            await self._advancing.finish()
+            await self._advancing.wait()
+            self._advancing.collect()
         raise StopAsyncIteration
 
     def __iter__(self) -> NoReturn:
         raise InvalidArgument('iterate over an AsyncSubscription with "async for"')
 
-    async def _advance(self) -> None:
-        """Reports the next gap, or else polls."""
-        if gap := self._pages.gap():
-            result = self._on_gap(gap)
-            _arguments.check_awaited("on_gap", await result if inspect.isawaitable(result) else result)
-            self._pages.pass_gap()
-        elif not self._pages.pending:
-            await self._driver.run(self._pages.poll(POLL_WAIT))
+    def _advance(self) -> Coroutine[Any, Any, None]:
+        gap = self._pages.gap()
+        return self._report(gap) if gap else self._driver.run(self._pages.poll(POLL_WAIT))
+
+    async def _report(self, gap: Gap) -> None:
+        result = self._on_gap(gap)
+        _arguments.check_awaited("on_gap", await result if inspect.isawaitable(result) else result)
+        self._pages.pass_gap()
 
 
 class Subscribing(Coroutine[Any, Any, AsyncSubscription]):

@@ -5,7 +5,7 @@ asyncio.wait_for can lose either before Python 3.12, so nothing here uses it.
 
 import asyncio
 import math
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, TypeVar
 
 from .._errors import Error, InvalidArgument
@@ -76,11 +76,16 @@ class Errand:
         self._task: asyncio.Task[None] | None = None
         self.closed = False
 
-    async def finish(self) -> None:
-        """Starts the work unless it has been started, waits for it, and raises its error once."""
-        task = self._task = self._task or self._tasks.spawn(self._work())
-        await join(task)
-        if self._task is task:
+    def wait(self) -> Awaitable[object]:
+        """Starts the work unless it has been started, and waits for it. Call collect afterwards."""
+        self._tasks.check_loop()
+        self._task = self._task or self._tasks.spawn(self._work())
+        return join(self._task)
+
+    def collect(self) -> None:
+        """Raises the error of the finished work, for only one of the reads that have waited for it."""
+        task = self._task
+        if task and task.done():
             self._task = None
             if not self.closed and not self._tasks.closed:
                 task.result()
@@ -92,16 +97,35 @@ class Errand:
             await stop(self._task)
 
 
-async def join(task: asyncio.Task[Any], timeout: float = math.inf) -> bool:
+class _Join(asyncio.Future[bool]):
+    """A future takes far less memory than a coroutine, and each waiting subscription has one."""
+
+    def __init__(self, task: asyncio.Task[Any], timeout: float) -> None:
+        super().__init__()
+        self._task = task
+        self._timer = self.get_loop().call_later(timeout, self._wake) if timeout < math.inf else None
+        task.add_done_callback(self._wake)
+        if task.done():
+            self._wake()
+
+    def cancel(self, msg: Any = None) -> bool:
+        self._detach()
+        return super().cancel(msg)
+
+    def _wake(self, _: object = None) -> None:
+        self._detach()
+        if not self.done():
+            self.set_result(self._task.done())
+
+    def _detach(self) -> None:
+        self._task.remove_done_callback(self._wake)
+        if self._timer:
+            self._timer.cancel()
+
+
+def join(task: asyncio.Task[Any], timeout: float = math.inf) -> Awaitable[bool]:
     """Returns whether the task has finished. Neither a timeout nor a cancellation of the caller affects the task."""
-    if not task.done():
-        finished = Signal()
-        task.add_done_callback(finished.notify)
-        try:
-            await finished.wait(timeout)
-        finally:
-            task.remove_done_callback(finished.notify)
-    return task.done()
+    return _Join(task, timeout)
 
 
 async def stop(task: asyncio.Task[Any]) -> None:

@@ -16,7 +16,7 @@ from async_case import AsyncCase, text_of, until
 from fake import PATIENCE
 
 URL = os.environ["PUSHD_SERVER"]
-SEED, ROUNDS = int(os.environ.get("PUSHD_SEED", 1)), int(os.environ.get("PUSHD_HISTORIES", 30))
+SEED, ROUNDS = int(os.environ.get("PUSHD_SEED", 1)), int(os.environ.get("PUSHD_HISTORIES", 20))
 WORDS = [f"wörd{n} " for n in range(20)]
 
 

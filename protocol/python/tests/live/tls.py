@@ -38,12 +38,15 @@ def tunnel(listener):
 
 class TLS(AsyncCase):
     async def use(self, client):
-        """Leaves a waiting poll, an idle connection and one that has just been used."""
+        """Leaves a waiting poll, an interrupted one, an idle connection and one that has just been used."""
         topic = uuid4().hex
         subscription = await client.subscribe(topic)
         await client.publish(topic, "a")
         self.assertEqual((await anext(subscription)).data, "a")
         self.start(anext(subscription))
+        async with await client.subscribe(topic) as closed:
+            self.start(anext(closed, None))
+            await client.publish(topic + ".other", "")
         await asyncio.gather(client.publish(topic + ".other", ""), client.publish(topic + ".other", ""))
         await client.request(f"/v1/topics/{topic}.other/events", method="POST", body="")
 

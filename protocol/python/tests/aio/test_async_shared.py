@@ -7,14 +7,12 @@ import test_retries
 import test_scheduled
 import test_subscription
 import test_worker
-from async_case import needs_aiohttp
 from fake import PATIENCE, Case
 from pushd._aio.tasks import join
 
 MODULES = {"pushd._worker.": "pushd._aio.worker.", "pushd._subscription.": "pushd._aio.subscription."}
 
 
-@needs_aiohttp
 class OnAsyncClient(Case):
     def setUp(self):
         self.addCleanup(facade.close_all)

@@ -10,7 +10,7 @@ import unittest
 from concurrent.futures import Future
 
 import pushd
-from async_case import AsyncCase, Source, forever, needs_aiohttp, until
+from async_case import AsyncCase, Source, forever, until
 from fake import HANG, PUBLISHED, Case, page, problem
 from test_arguments import NOT_SECONDS, NOT_TOPICS, TABLE, AsyncCallable, coroutine, generator
 from test_worker import DONE, leased
@@ -165,7 +165,7 @@ class MissingAwait(AsyncCase):
 
 class Loops(AsyncCase):
     async def test_a_second_loop_is_refused_and_the_first_continues(self):
-        node = self.node(page("P", 1), PUBLISHED)
+        node = self.node(page("C"), page("P", 1), PUBLISHED)
         client = self.client(node.url)
         subscription = await client.subscribe("a")
 
@@ -195,7 +195,6 @@ class Loops(AsyncCase):
             self.assertFalse((await self.assert_raises("closed", call)).temporary)
 
 
-@needs_aiohttp
 class WithoutALoop(Case):
     def test_a_client_may_be_created_before_its_loop(self):
         async def publish(client):

@@ -1,14 +1,14 @@
 """Connections, tokens and subscriptions under cancellation, against a scripted node."""
 
 import asyncio
-import gc
 import inspect
 import os
 import secrets
 import socket
 import threading
-from importlib import import_module
 from unittest import mock
+
+import aiohttp
 
 from async_case import AsyncCase, forever, until
 from fake import DROP, HANG, PATIENCE, PUBLISHED, Handler, page, problem
@@ -35,9 +35,8 @@ class Connections(AsyncCase):
         client = self.client(f"http://127.0.0.1:{frozen.getsockname()[1]}")
         request = client.request("/v1/events", method="POST", body=bytes(16 << 20), timeout=0.2)
         await self.assert_raises("unreachable", request, "timed out")
-        if import_module("aiohttp").__version__.startswith("3.13."):  # it abandons a future of an interrupted upload
-            gc.collect()
-            self.complaints = [one for one in self.complaints if "ConnectionError('Connection lost')" not in str(one)]
+        if aiohttp.__version__.startswith("3.13."):  # it abandons a future of an interrupted upload
+            self.tolerated = "ConnectionError('Connection lost')"
 
     async def test_the_largest_payload_causes_no_warning(self):
         node = self.node(PUBLISHED)
@@ -60,7 +59,7 @@ class Connections(AsyncCase):
         self.assertEqual([(seen.target, seen.headers["Cookie"]) for seen in node.seen], [(path, None)] * 2)
 
     async def test_a_long_link_header_is_read(self):
-        if "max_field_size" not in inspect.signature(import_module("aiohttp").ClientSession).parameters:
+        if "max_field_size" not in inspect.signature(aiohttp.ClientSession).parameters:
             self.skipTest("aiohttp 3.8 has a fixed limit")
         node = self.node((*page("C"), {"Link": secrets.token_hex(16_000)}))
         self.assertEqual((await self.client(node.url).request("/v1/events", timeout=PATIENCE))[:2], '{"')

@@ -9,7 +9,7 @@ from async_case import AsyncCase, Source, text_of, until
 from fake import DROP, HANG, PATIENCE, PUBLISHED, envelope, page, problem
 from pushd._streams import MAX_EVENT_CHARACTERS, MAX_UNACKNOWLEDGED_CHUNKS
 
-VECTORS = json.loads((Path(__file__).parents[2] / "wire/testdata/streams.json").read_bytes())["cases"]
+VECTORS = json.loads((Path(__file__).parents[3] / "wire/testdata/streams.json").read_bytes())["cases"]
 START = envelope(1, id="w.1", type="start", data="")
 
 
