@@ -37,6 +37,7 @@ import (
 // Others are steps of their own: <!-- browser: URL --> opens a page, <!-- shows: TEXT --> waits for text in it, or in
 // what the page's commands print, <!-- when: CMD --> until CMD succeeds, and <!-- own nodes --> at the beginning means that the page starts its nodes itself.
 // <!-- npm packages --> installs the client's development dependencies, such as React.
+// <!-- python packages --> selects the Python of make deps, which has aiohttp, FastAPI and uvicorn.
 // A block of text or JSON directly after commands is what they print; … stands for anything.
 func TestTheGuidesCodeWorks(t *testing.T) {
 	t.Parallel()
@@ -129,6 +130,7 @@ type guidePage struct {
 	file    string
 	dir     string
 	text    string
+	path    string            // put before PATH
 	offset  int               // added to the ports of nodes
 	ports   map[string]string // free ones in place of those that the page uses for other servers
 	browser *browser.Browser
@@ -188,6 +190,8 @@ func (p *guidePage) run() {
 			p.offset = harness.FreeOffset(p.t)
 		case "npm packages":
 			npm.InstallPackages(p.t, p.dir)
+		case "python packages":
+			p.path = filepath.Dir(tool.Find(p.t, filepath.Join(tool.PythonBin(), "uvicorn"))) + string(os.PathListSeparator)
 		case "browser":
 			p.tab = p.browser.OpenPage(p.t, p.local(part(2)))
 		case "shows":
@@ -310,7 +314,7 @@ func (p *guidePage) command(text string, out *harness.Transcript) *exec.Cmd {
 	cmd := exec.Command("sh", "-ec", "[ ! -f .variables ] || . ./.variables\n"+p.local(text)+"\nexport -p > .variables")
 	cmd.Dir = p.dir
 	root := filepath.Dir(p.dir)
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(root, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"),
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(root, "bin")+string(os.PathListSeparator)+p.path+os.Getenv("PATH"),
 		"CURL_HOME="+root, "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=mod", fmt.Sprint("PUSHD_PORT_OFFSET=", p.offset),
 		"PYTHONPATH="+filepath.Join(root, "site-packages"), "PYTHONUNBUFFERED=1",
 		fmt.Sprint("PUSHD_SERVER=http://127.0.0.1:", 7340+p.offset))
