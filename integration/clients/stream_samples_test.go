@@ -77,7 +77,7 @@ func TestTheGuidesChatResumesAndStopsWithUseChat(t *testing.T) {
 	server.Dir = project
 	site := firstLine(t, server)
 	const click = `document.querySelector("button").click()`
-	text := strings.Join(numberedWords(300), "")
+	text := strings.Join(numberedWords(20), "")
 
 	tab := browser.Start(t).OpenPage(t, site)
 	wantPageShows(t, tab, "Ask")

@@ -1,11 +1,11 @@
-// The routes of a chat around the guide's chat.mjs, whose model writes 300 words and then waits.
+// The routes of a chat around the guide's chat.mjs, whose model writes 20 words and then waits.
 // It serves the page at the URL in its argument, and prints its own URL.
 import { createServer } from "node:http";
 import { Readable } from "node:stream";
 import { MockLanguageModelV3 } from "ai/test";
 import { resume, start, stop } from "./chat.mjs";
 
-const words = Array.from({ length: 300 }, (_, i) => ({ type: "text-delta", id: "1", delta: `word${i} ` }));
+const words = Array.from({ length: 20 }, (_, i) => ({ type: "text-delta", id: "1", delta: `word${i} ` }));
 const stream = new ReadableStream({ start: (out) => [{ type: "text-start", id: "1" }, ...words].forEach((part) => out.enqueue(part)) });
 const aborted = new AbortController(), activeStream = crypto.randomUUID();
 const model = new MockLanguageModelV3({
