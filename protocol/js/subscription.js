@@ -150,7 +150,16 @@ export class Subscription {
   /** @returns {AsyncGenerator<PushdEvent<T>, void, void>} */
   [Symbol.asyncIterator]() {
     this.iterated = true;
-    return this.iterate();
+    const events = this.iterate();
+    // A generator queues these behind a pending next(), which would take one more event for a reader that has left.
+    for (const name of /** @type {const} */ (["return", "throw"])) {
+      const leave = events[name].bind(events);
+      events[name] = (/** @type {any} */ value) => {
+        this.close();
+        return leave(value);
+      };
+    }
+    return events;
   }
 
   /** @internal @returns {AsyncGenerator<PushdEvent, void, void>} */
