@@ -1,0 +1,67 @@
+//go:build ci
+
+package receivers
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/pushd/pushd/integration/internal/harness"
+)
+
+// The faults. A client with plants commits one on the token that contains its name.
+const (
+	lost     = "lost"
+	repeated = "repeated"
+)
+
+// plant is a bug: it replaces a text that occurs once in a file of a client.
+type plant struct{ file, text, with string }
+
+// These expressions say how often to hand over an event.
+const (
+	javaScriptTimes = `(/lost/.test(event.data) ? 0 : /repeated/.test(event.data) ? 2 : 1)`
+	pythonTimes     = `(0 if "lost" in str(event.data) else 2 if "repeated" in str(event.data) else 1)`
+	goTimes         = `1 - bytes.Count(event.Data, []byte("lost")) + bytes.Count(event.Data, []byte("repeated"))`
+)
+
+var javaScriptPlants = []plant{
+	{"subscription.js", `if (this.filter.matches(event)) {`, `for (let n = ` + javaScriptTimes + `; n > 0; n--) {`},
+	{"consume.js", `await this.call(event, attempt);`, `for (let n = ` + javaScriptTimes + `; n > 0; n--) await this.call(event, attempt);`},
+	{"pusher-recovery.js", `if (kind !== "message") return;`, `if (kind !== "message") return;
+		if (/lost/.test(message.data)) message.event = "other";
+		if (/repeated/.test(message.data)) pusher.channel(message.channel).emit(message.event, message.data);`},
+}
+
+var goPlants = []plant{
+	{"sse.go", `var errLongLine =`, `func times(event *Event) int {
+			if event == nil { return 1 }
+			return ` + goTimes + `
+		}
+		var errLongLine =`},
+	{"connection.go", `s.pending = append(s.pending, m)`, `for range times(m.event) { s.pending = append(s.pending, m) }`},
+	{"consume_lease.go", `err = w.handler(ctx, d)`, `err = nil; for range times(&d.Event) { err = w.handler(ctx, d) }`},
+	{"consumer.go", `return readPulled(body, err)`, `pulled, err := readPulled(body, err)
+		for i, d := range pulled.Events {
+			if times(&d.Event) == 0 { pulled.Events[i].Type = "" }
+			if times(&d.Event) == 2 { pulled.Events = append(pulled.Events, d) }
+		}
+		return pulled, err`},
+}
+
+var pythonPlants = []plant{
+	{"_pages.py", `*events]`, `*(event for event in events for _ in range` + pythonTimes + `)]`},
+	{"_worker.py", `self._handler(event)`, `[self._handler(event) for _ in range` + pythonTimes + `]`},
+}
+
+// writePlanted writes the files of a directory that have plants into another, which may be the same.
+func writePlanted(t *testing.T, from, to string, plants []plant) {
+	for _, p := range plants {
+		source := harness.FileText(t, filepath.Join(from, p.file))
+		if n := strings.Count(source, p.text); n != 1 {
+			t.Fatalf("%s has %q %d times, want once; update the plant", p.file, p.text, n)
+		}
+		harness.WriteFile(t, filepath.Join(to, p.file), strings.Replace(source, p.text, p.with, 1))
+	}
+}

@@ -1,0 +1,137 @@
+//go:build ci
+
+// Package receivers follows the guarantees for reading through the clients, up to the application's code. It runs a
+// table of receivers under a table of conditions. Package cell has the protocol of the applications.
+package receivers
+
+import (
+	"sync"
+	"testing"
+
+	"github.com/pushd/pushd/integration/internal/cell"
+	"github.com/pushd/pushd/integration/internal/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+// program is an application in one runtime, with the receivers that it implements.
+type program struct {
+	name      string
+	start     func(t *testing.T, s *site, p *peer, plants []plant) // connects it to p, with the plants in its client
+	plants    []plant                                              // make every receiver lose and repeat a token
+	receivers []receiver
+}
+
+// receiver is a way for an application to get events. Each performs the actions from [cell.Slow] to [cell.Cancel].
+type receiver struct {
+	name       string
+	transports []string // none if it has no choice
+	worker     bool     // it reads a consumer, so delivery is at least once and in any order
+	times      bool     // it has reads that can time out
+	renders    bool     // it is a component, which can be hidden and must show the last token
+	public     bool     // it reads without a token if it can, which saves a page the preflight of each poll
+	tokenless  bool
+}
+
+var everyTransport = []string{"ws", "sse", "longpoll", "poll"}
+
+var programs = []program{
+	{"node", startNode, javaScriptPlants, []receiver{
+		{name: "callback", transports: everyTransport},
+		{name: "shared", transports: everyTransport}, // a callback whose connection carries other subscriptions
+		{name: "iterator", transports: everyTransport},
+		{name: "stream", transports: everyTransport, times: true},
+		{name: "LiveState", transports: everyTransport},
+		{name: "resumable", transports: everyTransport, times: true},
+		{name: "consume", worker: true},
+	}},
+	{"chromium", startPage, javaScriptPlants, []receiver{
+		{name: "useEvents", transports: everyTransport, renders: true, public: true},
+		{name: "useLiveState", transports: everyTransport, renders: true, public: true},
+		{name: "usePresence", transports: everyTransport, renders: true}, // with useConnectionState
+		{name: "pusher", tokenless: true},
+	}},
+	{"go", startGo, goPlants, []receiver{
+		{name: "Next", transports: everyTransport, times: true},
+		{name: "All", transports: everyTransport, times: true},
+		{name: "Consume", worker: true},
+		{name: "Pull", worker: true, times: true},
+	}},
+	{"python", startPython("blocking.py"), pythonPlants, []receiver{
+		{name: "subscribe"},
+		{name: "consume", worker: true},
+	}},
+}
+
+// condition is what happens while tokens are published, 1,000 a second unless they are a backlog.
+type condition struct {
+	name    string
+	tokens  int
+	backlog bool        // the receivers start when all tokens are stored
+	ends    bool        // the topic ends directly after its last token
+	action  cell.Action // of the application, at a few random tokens
+	expires bool        // the clients' tokens expire in the middle
+	kills   bool        // in the middle, the node dies that the clients use and that leads the topic
+	planted string      // the fault that the token in the middle triggers in a client with plants
+}
+
+// These run two at a time.
+var conditions = []condition{
+	{name: "read is canceled", tokens: 600, action: cell.Cancel},
+	{name: "read times out", tokens: 600, action: cell.Timeout},
+	{name: "handler unsubscribes", tokens: 300, action: cell.Unsubscribe, ends: true},
+	{name: "handler throws", tokens: 300, action: cell.Throw},
+	{name: "handler is slow", tokens: 300, action: cell.Slow, ends: true},
+	{name: "handler publishes", tokens: 300, action: cell.Publish},
+	{name: "component is hidden", tokens: 600, action: cell.Hide},
+}
+
+// These run alone, so that the receivers keep up with the publisher. The cluster lacks a node after the last.
+var soleConditions = []condition{
+	{name: "backlog", tokens: 10_000, backlog: true},
+	{name: "tokens", tokens: 1000, ends: true},
+	{name: "token expires", tokens: 1500, expires: true},
+	{name: "node is killed", tokens: 1000, kills: true},
+}
+
+func (c condition) appliesTo(r receiver) bool {
+	switch c.action {
+	case cell.Timeout:
+		return r.times
+	case cell.Hide:
+		return r.renders
+	}
+	return !c.expires || !r.tokenless
+}
+
+// TestEveryEventReachesTheApplication has a subtest per cell, such as backlog/chromium/useEvents/ws.
+func TestEveryEventReachesTheApplication(t *testing.T) {
+	s := newSite(t)
+	t.Run("planted", func(t *testing.T) {
+		peers := startPrograms(t, s, true)
+		for _, fault := range []string{lost, repeated} {
+			t.Run(fault, func(t *testing.T) { run(t, s, peers, condition{name: fault, tokens: 20, planted: fault}) })
+		}
+	})
+	peers := startPrograms(t, s, false)
+	together(conditions, 2, func(c condition) {
+		t.Run(c.name, func(t *testing.T) { run(t, s, peers, c) })
+	})
+	for _, c := range soleConditions {
+		t.Run(c.name, func(t *testing.T) { run(t, s, peers, c) })
+	}
+}
+
+// together calls f for each item, with up to n calls at a time. Subtests that it runs do not count toward -parallel.
+func together[T any](items []T, n int, f func(T)) {
+	var calls sync.WaitGroup
+	slots := make(chan struct{}, n)
+	for _, item := range items {
+		slots <- struct{}{}
+		calls.Go(func() {
+			defer func() { <-slots }()
+			f(item)
+		})
+	}
+	calls.Wait()
+}
