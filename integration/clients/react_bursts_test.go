@@ -79,7 +79,6 @@ func BenchmarkReactHooks(b *testing.B) {
 		b.Logf("%s: %.0f", unit, values)
 	}
 	b.ReportMetric(0, "ns/op")
-
 }
 
 func measureHooks(b *testing.B, tab *browser.DevTab, name string, node *harness.Process) float64 {
