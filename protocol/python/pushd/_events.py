@@ -88,19 +88,20 @@ def parse_json(body: bytes) -> Any:
 
 
 def event_fields(envelope: Any) -> dict[str, Any]:
+    get = envelope.get
     return {
         "topic": envelope["topic"],
-        "offset": envelope.get("offset", 0),
-        "epoch": envelope.get("epoch", 0),
+        "offset": get("offset", 0),
+        "epoch": get("epoch", 0),
         "id": envelope["id"],
         "time": _parse_time(envelope["time"]),
         "data": base64.b64decode(envelope["data_base64"]) if "data_base64" in envelope else envelope["data"],
-        "type": envelope.get("type"),
-        "content_type": envelope.get("content_type"),
-        "headers": envelope.get("headers", {}),
-        "sender": envelope.get("sender"),
-        "end": envelope.get("end", False),
-        "cursor": envelope.get("cursor"),
+        "type": get("type"),
+        "content_type": get("content_type"),
+        "headers": get("headers", {}),
+        "sender": get("sender"),
+        "end": get("end", False),
+        "cursor": get("cursor"),
     }
 
 
@@ -157,6 +158,5 @@ def _parse_long_int(digits: str) -> int | Decimal:
 def _parse_time(text: str) -> datetime:
     """Python 3.10 parses neither Z nor nanoseconds."""
     if text[-1] == "Z":  # as nodes send it
-        return datetime.fromisoformat(f"{text[:19]}.{text[20:-1]:0<6.6}+00:00")
-    text = re.sub(r"\.(\d+)", lambda fraction: f".{fraction[1]:0<6.6}", text)
-    return datetime.fromisoformat(text)
+        return datetime.fromisoformat((text[:26] if len(text) > 26 else f"{text[:19]}.{text[20:-1]:0<6}") + "+00:00")
+    return datetime.fromisoformat(re.sub(r"\.(\d+)", lambda fraction: f".{fraction[1]:0<6.6}", text))

@@ -69,7 +69,7 @@ class Driver:
     def __init__(self, routes: list[Route], token: str | Callable[[], object] | None) -> None:
         try:
             from .http import Node
-        except ModuleNotFoundError as error:
+        except ImportError as error:
             message = "AsyncClient needs aiohttp; install pushd with its extra: pushd[asyncio]"
             raise ModuleNotFoundError(message, name=error.name) from error
         self.tasks = Tasks()

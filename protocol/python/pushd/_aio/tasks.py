@@ -37,7 +37,7 @@ class Tasks:
             raise Error("closed", "the client is closed", 400)
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        task = asyncio.create_task(work, name="pushd")
+        task = asyncio.Task(work, name="pushd")  # an eager task factory would start it before it is tracked
         self.running.add(task)
         task.add_done_callback(self._forget)
         return task

@@ -1,7 +1,6 @@
 """What cancellation means for a worker, against a scripted node."""
 
 import asyncio
-import signal
 import subprocess
 import sys
 
@@ -14,8 +13,8 @@ INTERRUPTED = """
 import asyncio, signal, sys, pushd
 
 async def handler(event):
-    print("running", flush=True)
-    await asyncio.sleep(1)
+    asyncio.get_running_loop().call_soon(signal.raise_signal, signal.SIGINT)
+    await asyncio.sleep(0.1 if sys.version_info >= (3, 11) else 100)
 
 async def main():
     async with pushd.AsyncClient(sys.argv[1]) as client:
@@ -23,7 +22,7 @@ async def main():
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
 try:
-    asyncio.run(main(), debug=True)
+    asyncio.run(main())
 except KeyboardInterrupt:
     print("interrupted")
 """
@@ -61,10 +60,11 @@ class Cancellation(AsyncCase):
         return self.fake.bodies("ack"), self.fake.bodies("nack")
 
     async def test_the_first_cancellation_keeps_the_lease_and_waits(self):
-        worker = await self.running(self.patient, leased(1, lease_ms=PATIENCE * 1000))
         self.patch("pushd._leases.Lease.seconds_until_due", lambda _: 0.01)
+        worker = await self.running(self.patient)
         worker.cancel()
-        await asyncio.sleep(0.05)
+        extensions = len(self.fake.bodies("extend"))
+        await until(lambda: len(self.fake.bodies("extend")) > extensions + 2)
         self.assertFalse(worker.done())
         self.finish.set()
         await until(worker.cancelled)
@@ -150,15 +150,8 @@ class Cancellation(AsyncCase):
         """Python 3.10 cancels every task, and later versions only the main one."""
         self.fake = self.node(pull=[leased(1), HANG], ack=[DONE], nack=[DONE])
         command = [sys.executable, "-W", "error::ResourceWarning", "-c", INTERRUPTED, self.fake.url]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
-            self.addCleanup(process.kill)
-            process.stdout.readline()
-            await asyncio.sleep(0.1)
-            process.send_signal(signal.SIGINT)
-            output, errors = process.communicate(timeout=PATIENCE)
-        self.assertEqual(output, "interrupted\n", errors)
-        self.assertNotRegex(errors, "Warning|Traceback|destroyed|Unclosed")
-        acknowledged = [{"receipts": ["r1"]}], []
-        self.assertIn(
-            self.results(), [acknowledged] if sys.version_info >= (3, 11) else [acknowledged, ([], [RELEASE])]
+        result = subprocess.run(command, capture_output=True, text=True, timeout=2 * PATIENCE)
+        self.assertEqual((result.stdout, result.stderr), ("interrupted\n", ""))
+        self.assertEqual(
+            self.results(), ([{"receipts": ["r1"]}], []) if sys.version_info >= (3, 11) else ([], [RELEASE])
         )

@@ -80,11 +80,11 @@ class Python(StreamCase):
         self.assertEqual((source.taken, source.closed, await text_of(self.read())), (0, True, ("", None)))
 
     async def test_heartbeats_keep_a_reader_waiting_and_are_not_stored(self):
-        self.patch("pushd._streams.HEARTBEAT_SECONDS", 0.05)
+        self.patch("pushd._streams.HEARTBEAT_SECONDS", 0.2)
         source = Source()
         await self.write(source)
-        reading = self.start(text_of(self.read(silence=4)))
-        await asyncio.sleep(4.5)
+        reading = self.start(text_of(self.read(silence=6)))
+        await asyncio.sleep(6.5)
         source.put("late", None)
         self.assertEqual(await reading, ("late", None))
         self.assertEqual((await self.pushd.request(f"/v1/topics/{self.topic}"))["last_offset"], 3)
