@@ -55,6 +55,13 @@ var pythonPlants = []plant{
 	{"_worker.py", `self._handler(event)`, `[self._handler(event) for _ in range` + pythonTimes + `]`},
 }
 
+var asyncioPlants = []plant{
+	pythonPlants[0],
+	{"_aio/worker.py", `await work)`, `await work if ` + pythonTimes + ` else work.close())
+            if "repeated" in event.data:
+                await self._handler(event)`},
+}
+
 // writePlanted writes the files of a directory that have plants into another, which may be the same.
 func writePlanted(t *testing.T, from, to string, plants []plant) {
 	for _, p := range plants {

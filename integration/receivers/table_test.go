@@ -61,6 +61,11 @@ var programs = []program{
 		{name: "subscribe"},
 		{name: "consume", worker: true},
 	}},
+	{"asyncio", startPython("asynchronous.py"), asyncioPlants, []receiver{
+		{name: "subscribe", times: true},
+		{name: "read_stream", times: true},
+		{name: "consume", worker: true},
+	}},
 }
 
 // condition is what happens while tokens are published, 1,000 a second unless they are a backlog.
