@@ -95,9 +95,7 @@ class Cancellation(AsyncCase):
 
     async def test_a_job_is_acknowledged_only_after_its_handler_has_returned(self):
         consumer, jobs, returned = f"/v1/consumers/{self.name}", set(range(2 * ROUNDS)), set()
-        await self.pushd.request(
-            consumer, method="PUT", body={"topics": [self.name], "lease": "8s"}
-        )
+        await self.pushd.request(consumer, method="PUT", body={"topics": [self.name], "lease": "8s"})
         await self.pushd.request("/v1/events", method="POST", body=[{"topic": self.name, "data": n} for n in jobs])
 
         async def handler(event):
