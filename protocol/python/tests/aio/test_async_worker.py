@@ -91,6 +91,7 @@ class Cancellation(AsyncCase):
         for handler, state in (forever, "canceled"), (self.stubborn, "ignored"):
             await self.running(handler, options={"timeout": 0.01})
             self.assertIn("handler_timeout", (await self.arrival(self.fake, "nack")).json["error"])
+            await until(lambda: len(self.states) == 2)
             self.assertEqual((self.states, self.fake.bodies("ack")), (["started", state], []))
 
     async def test_a_lost_lease_cancels_the_handler_and_stores_nothing(self):
