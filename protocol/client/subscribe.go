@@ -180,6 +180,9 @@ func (s *Subscription) All(ctx context.Context) iter.Seq2[Event, error] {
 // Next waits for the next event. After an error other than a [GapError] or that of
 // ctx, there are no more: the server has refused the subscription for good, or was
 // not found within [Options].ConnectTimeout. After the end of all topics it returns [ErrTopicEnded].
+//
+// If ctx ends during the wait, no stored event is lost, but the connection is closed. So
+// a deadline must leave the next call time to reconnect.
 func (s *Subscription) Next(ctx context.Context) (Event, error) {
 	for {
 		for len(s.pending) > 0 {
