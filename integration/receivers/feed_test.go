@@ -46,9 +46,7 @@ func run(t *testing.T, s *site, peers []*peer, c condition) {
 	defer close(f.published)
 	for _, p := range peers {
 		for _, r := range p.receivers {
-			if c.appliesTo(r) {
-				startCells(t, &cells, f, p, r)
-			}
+			startCells(t, &cells, f, p, r)
 		}
 	}
 	f.unready.Wait()

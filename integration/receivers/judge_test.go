@@ -85,9 +85,9 @@ type workJudge struct {
 	seen       map[string]bool
 }
 
-func newWorkJudge(f *feed, owed int) *workJudge {
+func newWorkJudge(f *feed) *workJudge {
 	j := &workJudge{feed: f, leases: oracle.Leases{MaxAttempts: maxAttempts}, seen: map[string]bool{}}
-	for offset := f.last() - owed + 1; offset <= f.last(); offset++ {
+	for offset := firstToken; offset <= f.last(); offset++ {
 		j.completion.Accepted(oracle.Payload{Topic: f.topic, Data: f.token(offset)})
 	}
 	return j

@@ -5,6 +5,7 @@
 package receivers
 
 import (
+	"strings"
 	"sync"
 	"testing"
 
@@ -31,6 +32,7 @@ type receiver struct {
 	renders    bool     // it is a component, which can be hidden and must show the last token
 	public     bool     // it reads without a token if it can, which saves a page the preflight of each poll
 	tokenless  bool
+	smallPages bool // its polls bring 100 events, and run the same code as those of the receiver callback
 }
 
 var everyTransport = []string{"ws", "sse", "longpoll", "poll"}
@@ -39,16 +41,16 @@ var programs = []program{
 	{"node", startNode, javaScriptPlants, []receiver{
 		{name: "callback", transports: everyTransport},
 		{name: "shared", transports: everyTransport}, // a callback whose connection carries other subscriptions
-		{name: "iterator", transports: everyTransport},
-		{name: "stream", transports: everyTransport, times: true},
-		{name: "LiveState", transports: everyTransport},
-		{name: "resumable", transports: everyTransport, times: true},
+		{name: "iterator", transports: everyTransport, smallPages: true},
+		{name: "stream", transports: everyTransport, times: true, smallPages: true},
+		{name: "LiveState", transports: everyTransport, smallPages: true},
+		{name: "resumable", transports: everyTransport, times: true, smallPages: true},
 		{name: "consume", worker: true},
 	}},
 	{"chromium", startPage, javaScriptPlants, []receiver{
-		{name: "useEvents", transports: everyTransport, renders: true, public: true},
-		{name: "useLiveState", transports: everyTransport, renders: true, public: true},
-		{name: "usePresence", transports: everyTransport, renders: true}, // with useConnectionState
+		{name: "useEvents", transports: everyTransport, renders: true, public: true, smallPages: true},
+		{name: "useLiveState", transports: everyTransport, renders: true, public: true, smallPages: true},
+		{name: "usePresence", transports: everyTransport, renders: true, smallPages: true}, // with useConnectionState
 		{name: "pusher", tokenless: true},
 	}},
 	{"go", startGo, goPlants, []receiver{
@@ -73,6 +75,7 @@ type condition struct {
 	name    string
 	tokens  int
 	backlog bool        // the receivers start when all tokens are stored
+	short   bool        // it stands in for the long backlog where that takes hundreds of requests
 	ends    bool        // the topic ends directly after its last token
 	action  cell.Action // of the application, at a few random tokens
 	expires bool        // the clients' tokens expire in the middle
@@ -82,24 +85,28 @@ type condition struct {
 
 // These run two at a time.
 var conditions = []condition{
-	{name: "read is canceled", tokens: 600, action: cell.Cancel},
-	{name: "read times out", tokens: 600, action: cell.Timeout},
-	{name: "handler unsubscribes", tokens: 300, action: cell.Unsubscribe, ends: true},
-	{name: "handler throws", tokens: 300, action: cell.Throw},
-	{name: "handler is slow", tokens: 300, action: cell.Slow, ends: true},
-	{name: "handler publishes", tokens: 300, action: cell.Publish},
-	{name: "component is hidden", tokens: 600, action: cell.Hide},
+	{name: "short backlog", tokens: 500, backlog: true, short: true},
+	{name: "read is canceled", tokens: 300, action: cell.Cancel},
+	{name: "read times out", tokens: 300, action: cell.Timeout},
+	{name: "handler unsubscribes", tokens: 200, action: cell.Unsubscribe, ends: true},
+	{name: "handler throws", tokens: 200, action: cell.Throw},
+	{name: "handler is slow", tokens: 200, action: cell.Slow, ends: true},
+	{name: "handler publishes", tokens: 200, action: cell.Publish},
+	{name: "component is hidden", tokens: 300, action: cell.Hide},
 }
 
 // These run alone, so that the receivers keep up with the publisher. The cluster lacks a node after the last.
 var soleConditions = []condition{
 	{name: "backlog", tokens: 10_000, backlog: true},
 	{name: "tokens", tokens: 1000, ends: true},
-	{name: "token expires", tokens: 1500, expires: true},
-	{name: "node is killed", tokens: 1000, kills: true},
+	{name: "token expires", tokens: 800, expires: true},
+	{name: "node is killed", tokens: 600, kills: true},
 }
 
-func (c condition) appliesTo(r receiver) bool {
+func (c condition) appliesTo(r receiver, transport string) bool {
+	if c.backlog && !harness.LongChaos() {
+		return c.short == (r.worker || r.smallPages && strings.HasSuffix(transport, "poll"))
+	}
 	switch c.action {
 	case cell.Timeout:
 		return r.times

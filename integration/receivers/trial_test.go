@@ -15,14 +15,12 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/integration/internal/cell"
-	"github.com/pushd/pushd/integration/internal/harness"
 	"github.com/pushd/pushd/protocol"
 )
 
 const (
-	marksOfCell   = 6
-	workerBacklog = 1000            // each job costs a cluster much more than an event, and a worker holds at most 100
-	leeway        = 5 * time.Second // for which nodes accept an expired token
+	marksOfCell = 6
+	leeway      = 5 * time.Second // for which nodes accept an expired token
 )
 
 // trial is a cell under way.
@@ -48,6 +46,9 @@ func startCells(t *testing.T, cells *sync.WaitGroup, f *feed, p *peer, r receive
 		transports = []string{""}
 	}
 	for _, transport := range transports {
+		if !f.appliesTo(r, transport) {
+			continue
+		}
 		f.unready.Add(1)
 		f.waiting.Add(1)
 		ready, receiving := sync.OnceFunc(f.unready.Done), sync.OnceFunc(f.waiting.Done)
@@ -75,7 +76,7 @@ func startTrial(t *testing.T, f *feed, p *peer, r receiver, transport string) *t
 		Topic: f.topic, After: f.after, Last: f.token(f.last()), Backlog: f.backlog, Action: f.action, Marks: drawMarks(f, random),
 	}
 	if r.worker {
-		c.judge, order.Consumer = newWorkJudge(f, c.owed()), c.consumer()
+		c.judge, order.Consumer = newWorkJudge(f), c.consumer()
 	}
 	s.trials.Store(c.id, c)
 	p.send(cell.Order{ID: c.id, Start: order})
@@ -93,19 +94,8 @@ func drawMarks(f *feed, random *rand.Rand) map[string]float64 {
 
 func (c *trial) consumer() string { return fmt.Sprint("cell", c.id) }
 
-// owed returns how many of the last tokens the application must get.
-func (c *trial) owed() int {
-	if c.feed.backlog && c.worker && !harness.LongChaos() {
-		return workerBacklog
-	}
-	return c.feed.tokens
-}
-
 func (c *trial) createConsumer(t *testing.T) {
 	spec := protocol.ConsumerSpec{Topics: []string{c.feed.topic}, After: c.feed.after, Lease: "4s", MaxAttempts: maxAttempts}
-	if c.owed() < c.feed.tokens {
-		spec.After = fmt.Sprint(-c.owed())
-	}
 	_, err := c.feed.site.client.Admin().PutConsumer(t.Context(), c.consumer(), spec)
 	if err != nil {
 		t.Fatal(err)
@@ -198,7 +188,7 @@ func (c *trial) receive(t *testing.T, receiving func()) {
 
 // awaitConsumer waits until the nodes owe the worker nothing.
 func (c *trial) awaitConsumer() {
-	c.await("the worker has nearly all tokens", func() bool { return c.judge.count() >= c.owed()-1 })
+	c.await("the worker has nearly all tokens", func() bool { return c.judge.count() >= c.feed.tokens-1 })
 	node := c.feed.nodes[1] // never killed
 	var consumer protocol.Consumer
 	var err error
@@ -227,7 +217,7 @@ func (c *trial) finish(t *testing.T) {
 	switch count := c.judge.count(); {
 	case f.planted == "" && err != nil:
 		f.site.failed.Store(true)
-		t.Errorf("after %d of %d tokens: %v", count, c.owed(), err)
+		t.Errorf("after %d of %d tokens: %v", count, f.tokens, err)
 	case f.planted != "" && (err == nil || count != c.judge.countAt(f.planted)):
 		t.Errorf("a token was %s: got %v after %d tokens, want an error after %d", f.planted, err, count, c.judge.countAt(f.planted))
 	}

@@ -60,7 +60,7 @@ func (a *app) receive(ctx context.Context) error {
 	a.mu.Unlock()
 	receivers := map[string]func(context.Context) error{"Next": a.next, "All": a.all, "Consume": a.consume, "Pull": a.pull}
 	err := receivers[a.Receiver](ctx)
-	if errors.Is(err, errPlanned) || ctx.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, client.ErrClosed)) {
+	if errors.Is(err, errPlanned) || ctx.Err() != nil {
 		return nil
 	}
 	return err

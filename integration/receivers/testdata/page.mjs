@@ -6,6 +6,8 @@ import { Activity, Component, createElement as h, useEffect, useRef, useState } 
 import { createRoot } from "react-dom/client";
 import { Planned, aborted, liveOptions, serve } from "./app.mjs";
 
+const KEPT = 1000; // events of useEvents
+
 /** The handler of useEvents. A new component continues from the cursor of the last event. */
 function handle(app, event) {
   app.cursor = event.cursor;
@@ -13,8 +15,9 @@ function handle(app, event) {
 }
 
 function Events({ app, before, options }) {
-  const { events } = useEvents(app.client, app.cell.topic, { ...options, limit: 20000, onEvent: (event) => handle(app, event) });
-  return h(Answer, { app, text: before + events.map((event) => (event.end ? "" : event.data)).join("") });
+  const { events } = useEvents(app.client, app.cell.topic, { ...options, limit: KEPT, onEvent: (event) => handle(app, event) });
+  const dropped = events.length < KEPT ? before : app.text.slice(0, app.text.indexOf(events[0].data));
+  return h(Answer, { app, text: dropped + events.map((event) => (event.end ? "" : event.data)).join("") });
 }
 
 function Live({ app, live }) {
