@@ -26,6 +26,7 @@ for program in "${programs[@]}"; do
 	command -v "${program%%:*}" >/dev/null || missing+=("${program#*:}")
 done
 /usr/bin/python3 -c "import websockets" 2>/dev/null || missing+=(python3-websockets)
+/usr/bin/python3 -c "import requests" 2>/dev/null || missing+=(python3-requests)
 /usr/bin/python3 -c "import aiohttp" 2>/dev/null || missing+=(python3-aiohttp)
 /usr/bin/python3 -c "import ensurepip" 2>/dev/null || missing+=(python3-venv)
 compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || missing+=(postgresql)
