@@ -44,12 +44,14 @@ class Token:
     """The token in use, and when the application's function replaces it."""
 
     def __init__(self, token: str | Callable[[], object] | None) -> None:
-        self._renewable = callable(token)
-        self.fetch: Callable[[], object] = token if callable(token) else lambda: token
-        self.value = None if self._renewable else _arguments.token("" if token is None else token)
+        self._source = token
+        self.value = None if callable(token) else _arguments.token("" if token is None else token)
+
+    def fetch(self) -> object:
+        return self._source() if callable(self._source) else self._source
 
     def is_due(self, refused: str | None) -> bool:
-        return self._renewable and self.value in (None, refused)
+        return callable(self._source) and self.value in (None, refused)
 
     def replace(self, stale: str | None, result: object) -> None:
         """Takes the result of a call of fetch that began while value was stale."""
