@@ -220,15 +220,17 @@ def check_callback(name: str, function: Any, *parameters: str) -> None:
     if _is_generator(function):
         raise InvalidArgument(f"{name} must not be a generator")
     try:
-        inspect.signature(function, follow_wrapped=False).bind(*parameters)
+        signature = inspect.signature(function, follow_wrapped=False)
+    except (TypeError, ValueError):
+        return  # some builtins have no signature, nor has an AsyncMock in older versions of Python
+    try:
+        signature.bind(*parameters)
     except TypeError as error:
         raise InvalidArgument(f"{want}: {error}") from None
-    except ValueError:
-        pass  # some builtins have no signature
 
 
 def check_async(name: str, function: Any, *parameters: str) -> None:
-    """Like check_function, but function must be async. A lambda cannot be, so only its result can tell."""
+    """Like check_function, but function must be async. If it may return a coroutine, only its result can tell."""
     check_callback(name, function, *parameters)
     while not _is(inspect.iscoroutinefunction, function) and not _forwards(function):
         function = function.func if isinstance(function, partial) else getattr(function, "__wrapped__", None)
@@ -295,10 +297,18 @@ def _is_generator(function: object) -> bool:
 
 
 def _forwards(function: object) -> bool:
-    """Whether it is a lambda that refers to something, which may be an async function."""
-    if not inspect.isfunction(function) or function.__name__ != "<lambda>":
+    """Whether it is a lambda that refers to anything, or a decorator's wrapper(*args) around an async function."""
+    if not inspect.isfunction(function):
         return False
-    return bool(function.__code__.co_names or function.__closure__ or function.__defaults__)
+    if function.__name__ == "<lambda>":
+        return bool(function.__code__.co_names or function.__closure__ or function.__defaults__)
+    if not function.__code__.co_flags & inspect.CO_VARARGS:
+        return False
+    try:
+        names = inspect.getclosurevars(function)
+    except ValueError:  # a variable is not assigned yet
+        return False
+    return any(inspect.iscoroutinefunction(value) for value in (*names.nonlocals.values(), *names.globals.values()))
 
 
 def _is_unfinished(result: object) -> bool:

@@ -8,6 +8,7 @@ import sys
 import time
 import unittest
 from concurrent.futures import Future
+from unittest import mock
 
 import pushd
 from async_case import AsyncCase, Source, forever, until
@@ -36,8 +37,20 @@ def traced(function):
     return wrapper
 
 
+def unmarked(function):
+    def wrapper(*args):
+        return function(*args)
+
+    return wrapper
+
+
+def bridging(event):
+    return asyncio.run(coroutine(event))
+
+
 NOT_CALLBACKS = [5, generator, stream, lambda a, b: None]
-BLOCKING = [blocking, print, lambda event: None, functools.partial(blocking), traced(blocking)]
+BLOCKING = [blocking, bridging, print, lambda event: None]
+BLOCKING += [functools.partial(blocking), traced(blocking), unmarked(blocking)]
 ASYNC_TABLE = {name: TABLE[name] for name in ("publish", "end", "cancel_scheduled", "request")} | {
     "AsyncClient": TABLE["Client"] | {"token": (..., [b"abc", "Bearer abc", *NOT_CALLBACKS])},
     "subscribe": TABLE["subscribe"] | {"on_gap": (..., ["error", *NOT_CALLBACKS, lambda: None])},
@@ -69,22 +82,39 @@ class Handlers(AsyncCase):
         node = self.node(pull=[leased(1, **lease), HANG], ack=[DONE], nack=[DONE], extend=[DONE])
         return node, self.start(self.client(node.url).consume("c", handler))
 
+    async def acknowledged(self, handler):
+        node, worker = self.consume(handler)
+        await until(lambda: worker.done() or node.bodies("ack"))
+        self.assertFalse(worker.done(), worker)
+
     async def test_a_blocking_handler_is_refused(self):
         for handler in BLOCKING:
             node, worker = self.consume(handler)
             await self.assert_raises("bad_request", worker, "handler must be async, or it would block")
             self.assertEqual(node.seen, [])
 
-    async def test_a_blocking_lambda_stops_the_worker_at_its_first_event(self):
-        node, worker = self.consume(lambda event: blocking(event))
-        await self.assert_raises("bad_request", worker, "handler must be async")
-        self.assertEqual((len(node.bodies("nack")), node.bodies("ack")), (1, []))
+    async def test_a_handler_that_only_seems_async_stops_the_worker_at_its_first_event(self):
+        def dropping(*args):
+            coroutine(*args).close()
+
+        for handler in dropping, lambda event: blocking(event):
+            node, worker = self.consume(handler)
+            await self.assert_raises("bad_request", worker, "handler must be async")
+            self.assertEqual((len(node.bodies("nack")), node.bodies("ack")), (1, []))
 
     async def test_every_kind_of_async_handler_runs(self):
         wrapped = [functools.partial(coroutine), traced(coroutine), decorated(coroutine), AsyncCallable()]
         for handler in coroutine, *wrapped, lambda event: coroutine(event), lambda _: asyncio.to_thread(int):
             with self.subTest(handler):
-                await self.arrival(self.consume(handler)[0], "ack")
+                await self.acknowledged(handler)
+
+    async def test_a_decorator_needs_no_functools_wraps(self):
+        await self.acknowledged(unmarked(coroutine))
+
+    async def test_a_handler_and_a_token_function_may_be_mocks(self):
+        for handler in mock.AsyncMock(), mock.create_autospec(coroutine):
+            await self.acknowledged(handler)
+        await self.client(self.node(PUBLISHED).url, mock.AsyncMock(return_value="t")).publish("a", "")
 
     async def test_work_that_a_handler_does_not_await_is_not_acknowledged(self):
         for work in coroutine, generator, Future, asyncio.Future:
