@@ -57,7 +57,7 @@ class Source:
     async def __anext__(self):
         chunk = await self.queue.get()
         if chunk is None or isinstance(chunk, BaseException):
-            raise chunk or StopAsyncIteration
+            raise StopAsyncIteration if chunk is None else chunk
         self.taken += 1
         return chunk
 

@@ -114,7 +114,7 @@ class StreamWriter:
             self._halt(cancellation)
 
     async def _end(self) -> Outcome:
-        if not self._failure:
+        if self._failure is None:
             return "stopped" if self._stopped else await self._driver.run(self._outbox.complete())
         try:
             await self._driver.run(self._outbox.fail())
@@ -124,7 +124,8 @@ class StreamWriter:
 
     def _halt(self, failure: BaseException | None = None) -> None:
         """Stops reading the source."""
-        self._failure = self._failure or failure
+        if self._failure is None:
+            self._failure = failure
         if self._reading and self._copying:
             self._copying.cancel()
         self._reading = False

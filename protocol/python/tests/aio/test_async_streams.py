@@ -13,6 +13,13 @@ VECTORS = json.loads((Path(__file__).parents[3] / "wire/testdata/streams.json").
 START = envelope(1, id="w.1", type="start", data="")
 
 
+class FalsyError(Exception):
+    """An empty collection of errors."""
+
+    def __len__(self):
+        return 0
+
+
 def events(*envelopes, **more):
     return 200, {"events": envelopes, "cursor": "C", "up_to_date": True, **more}
 
@@ -80,6 +87,7 @@ class Writing(AsyncCase):
     async def test_a_failure_of_the_source_keeps_what_preceded_it(self):
         for failure, error in (
             (OSError(), OSError),
+            (FalsyError(), FalsyError),
             (asyncio.CancelledError(), asyncio.CancelledError),
             (b"b", TypeError),
         ):
