@@ -10,6 +10,9 @@ from typing import Any
 
 from ._errors import Error
 
+# Reading a backlog would look these up for each event.
+_allocate, _assign, _from_iso = object.__new__, object.__setattr__, datetime.fromisoformat
+
 
 @dataclass(frozen=True, kw_only=True)
 class Event:
@@ -106,8 +109,8 @@ def event_fields(envelope: Any) -> dict[str, Any]:
 
 
 def read_event(envelope: Any) -> Event:
-    event = object.__new__(Event)  # the constructor of a frozen class takes longer than parsing the JSON
-    object.__setattr__(event, "__dict__", event_fields(envelope))
+    event = _allocate(Event)  # the constructor of a frozen class takes longer than parsing the JSON
+    _assign(event, "__dict__", event_fields(envelope))
     return event
 
 
@@ -158,5 +161,5 @@ def _parse_long_int(digits: str) -> int | Decimal:
 def _parse_time(text: str) -> datetime:
     """Python 3.10 parses neither Z nor nanoseconds."""
     if text[-1] == "Z":  # as nodes send it
-        return datetime.fromisoformat((text[:26] if len(text) > 26 else f"{text[:19]}.{text[20:-1]:0<6}") + "+00:00")
-    return datetime.fromisoformat(re.sub(r"\.(\d+)", lambda fraction: f".{fraction[1]:0<6.6}", text))
+        return _from_iso((text[:26] if len(text) > 26 else f"{text[:19]}.{text[20:-1]:0<6}") + "+00:00")
+    return _from_iso(re.sub(r"\.(\d+)", lambda fraction: f".{fraction[1]:0<6.6}", text))

@@ -38,7 +38,7 @@ class Pages:
 
     def take(self) -> Event | None:
         """Removes and returns the next item if it is an event."""
-        if not self.pending or isinstance(event := self.pending[-1], Gap):
+        if not self.pending or not isinstance(event := self.pending[-1], Event):
             return None
         self._cursor = event.cursor or self._cursor
         self.pending.pop()
