@@ -13,7 +13,7 @@ const BURST_PAUSE_TURNS = 50; // microtasks without a change that end a burst; a
 
 const { setTimeout: realSetTimeout } = globalThis; // a test may replace it later
 
-let rendersInBurst = 0, rendersInTask = 0, turnsUntilPause = 0;
+let rendersInBurst = 0, rendersInTask = 0, turnsUntilPause = 0, mountedHooks = 0;
 let taskFinishing = false;
 let renderPending = false; // further changes join the immediate render that React has queued
 /** @type {Map<unknown, () => void>} how to render each hook that has a deferred change */
@@ -24,8 +24,9 @@ const deferred = new Map();
  * @returns {(notify: () => void) => void} notify tells useSyncExternalStore of a change
  */
 export function useRenderRequest() {
-  const [deferrals, defer] = useReducer((/** @type {number} */ count) => count + 1, 0);
-  useInsertionEffect(() => () => void deferred.delete(defer), [deferrals]); // React was first, or the component is gone
+  const [, defer] = useReducer((/** @type {number} */ count) => count + 1, 0);
+  deferred.delete(defer); // React was first; if it discards this render, it still has the state update
+  useInsertionEffect(() => mount(defer), []);
   return useMemo(() => (notify) => {
     extendBurst();
     const immediate = renderPending || rendersInBurst < LEADING_RENDERS && claimRender();
@@ -34,6 +35,19 @@ export function useRenderRequest() {
     deferred.set(defer, notify);
     attempt(defer);
   }, []);
+}
+
+/**
+ * Counts a hook, and returns its cleanup. The counters start anew once no hook is left, because an application's tests may all run in one task.
+ * @param {unknown} key the hook's key in deferred
+ */
+function mount(key) {
+  mountedHooks++;
+  return () => {
+    deferred.delete(key);
+    mountedHooks--;
+    if (mountedHooks === 0) rendersInBurst = rendersInTask = 0;
+  };
 }
 
 function extendBurst() {

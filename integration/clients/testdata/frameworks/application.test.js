@@ -3,7 +3,7 @@
 import { Client } from "@pushd/client";
 import { useEvents, useLiveState, usePresence } from "@pushd/client/react";
 import { act, cleanup, render, renderHook, screen } from "@testing-library/react";
-import { StrictMode, createElement as h } from "react";
+import { StrictMode, Suspense, createElement as h } from "react";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 
 const range = (count) => Array.from({ length: count }, (_, i) => i);
@@ -33,8 +33,7 @@ const Count = () => h("p", {}, `${useEvents(client, "a", { limit: 1000 }).events
 const useSum = () => useLiveState(client, "a", { load: () => 0, reduce: (sum, { data }) => sum + data });
 
 describe.each(["with MessageChannel", "without MessageChannel, as in Jest and React Native"])("%s", (runtime) => {
-  beforeEach(async () => {
-    await new Promise((resolve) => setTimeout(resolve)); // each test begins in a task of its own
+  beforeEach(() => {
     vi.stubGlobal("IS_REACT_ACT_ENVIRONMENT", true);
     if (runtime.startsWith("without")) vi.stubGlobal("MessageChannel", undefined);
     vi.useFakeTimers();
@@ -121,6 +120,30 @@ describe.each(["with MessageChannel", "without MessageChannel, as in Jest and Re
     await connect();
     await act(async () => socket.emit(range(100).map((n) => ({ presence: { topic: "a", count: n + 1, joined: [{ id: String(n) }] } }))));
     expect([result.current.count, result.current.members.length]).toEqual([100, 100]);
+  });
+
+  test.each(range(15))("without act, a single event is shown after a microtask, also after %i such tests", async () => {
+    const subscribe = vi.spyOn(client, "subscribe").mockReturnValue({ close() {} });
+    render(h(Count));
+    vi.stubGlobal("IS_REACT_ACT_ENVIRONMENT", false);
+    subscribe.mock.lastCall[1].onEvent({ data: 1 });
+    await Promise.resolve();
+    screen.getByText("1 events");
+  });
+
+  test("a component that suspends in a burst is not updated after the act", async () => {
+    const subscribe = vi.spyOn(client, "subscribe").mockReturnValue({ close() {} }), loading = new Promise(() => {});
+    function Suspending() {
+      if (useEvents(client, "a").events.length === 5) throw loading;
+      return null;
+    }
+    render(h(Suspense, { fallback: "loading" }, h(Suspending)));
+    for (const data of range(5)) {
+      await Promise.resolve();
+      act(() => subscribe.mock.lastCall[1].onEvent({ data }));
+    }
+    screen.getByText("loading");
+    await vi.advanceTimersByTimeAsync(0); // React would warn of an update here
   });
 
   test("the hooks start no timer", async () => {
