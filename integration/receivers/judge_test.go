@@ -11,7 +11,10 @@ import (
 	"github.com/pushd/pushd/integration/oracle"
 )
 
-const maxAttempts = 24
+const (
+	maxAttempts = 24
+	inText      = "in the rendered text"
+)
 
 // judge takes what an application got to the oracles.
 type judge interface {
@@ -71,7 +74,7 @@ func judgeText(f *feed, text string) error {
 	for token := range strings.FieldsSeq(text) {
 		err := j.got(token+" ", 0)
 		if err != nil {
-			return fmt.Errorf("in the rendered text: %w", err)
+			return fmt.Errorf("%s: %w", inText, err)
 		}
 	}
 	return j.finish()

@@ -3,7 +3,9 @@
 package receivers
 
 import (
+	"cmp"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +16,15 @@ import (
 const (
 	lost     = "lost"
 	repeated = "repeated"
+
+	// These change only what a hook returns: the application's handler gets every token.
+	omitted = "omitted"
+	doubled = "doubled"
+	stale   = "stale" // the last token is never shown
 )
+
+// hookFaults has a part of the error that each fault of a hook must cause.
+var hookFaults = map[string]string{omitted: inText, doubled: inText, stale: lastShown}
 
 // plant is a bug: it replaces a text that occurs once in a file of a client.
 type plant struct{ file, text, with string }
@@ -33,6 +43,15 @@ var javaScriptPlants = []plant{
 		if (/lost/.test(message.data)) message.event = "other";
 		if (/repeated/.test(message.data)) pusher.channel(message.channel).emit(message.event, message.data);`},
 }
+
+var pagePlants = slices.Concat(javaScriptPlants, []plant{
+	{"react.js", `[...output.get().events, event]`,
+		`[...output.get().events, ...Array(/omitted|stale/.test(event.data) ? 0 : /doubled/.test(event.data) ? 2 : 1).fill(event)]`},
+	{"react.js", `onChange: output.set,`, `onChange: ({ state, ...rest }) => output.set({
+		...rest, state: state && { ...state, text: state.text.replace(/\S*(omitted|stale) /, "").replace(/\S*doubled /, "$&$&") },
+	}),`},
+	{"react.js", `source.current?.setStatus(status);`, `;`}, // usePresence sees no tokens, so it is always stale
+})
 
 var goPlants = []plant{
 	{"sse.go", `var errLongLine =`, `func times(event *Event) int {
@@ -64,11 +83,13 @@ var asyncioPlants = []plant{
 
 // writePlanted writes the files of a directory that have plants into another, which may be the same.
 func writePlanted(t *testing.T, from, to string, plants []plant) {
+	sources := map[string]string{} // a file may have several plants
 	for _, p := range plants {
-		source := harness.FileText(t, filepath.Join(from, p.file))
+		source := cmp.Or(sources[p.file], harness.FileText(t, filepath.Join(from, p.file)))
 		if n := strings.Count(source, p.text); n != 1 {
 			t.Fatalf("%s has %q %d times, want once; update the plant", p.file, p.text, n)
 		}
-		harness.WriteFile(t, filepath.Join(to, p.file), strings.Replace(source, p.text, p.with, 1))
+		sources[p.file] = strings.Replace(source, p.text, p.with, 1)
+		harness.WriteFile(t, filepath.Join(to, p.file), sources[p.file])
 	}
 }

@@ -30,6 +30,7 @@ type receiver struct {
 	worker     bool     // it reads a consumer, so delivery is at least once and in any order
 	times      bool     // it has reads that can time out
 	renders    bool     // it is a component, which can be hidden and must show the last token
+	ownText    bool     // its component keeps the text itself, instead of rendering what a hook returns
 	public     bool     // it reads without a token if it can, which saves a page the preflight of each poll
 	tokenless  bool
 	smallPages bool // its polls bring 100 events, and run the same code as those of the receiver callback
@@ -41,16 +42,16 @@ var programs = []program{
 	{"node", startNode, javaScriptPlants, []receiver{
 		{name: "callback", transports: everyTransport},
 		{name: "shared", transports: everyTransport}, // a callback whose connection carries other subscriptions
-		{name: "iterator", transports: everyTransport, smallPages: true},
+		{name: "iterator", transports: everyTransport, times: true, smallPages: true},
 		{name: "stream", transports: everyTransport, times: true, smallPages: true},
 		{name: "LiveState", transports: everyTransport, smallPages: true},
 		{name: "resumable", transports: everyTransport, times: true, smallPages: true},
 		{name: "consume", worker: true},
 	}},
-	{"chromium", startPage, javaScriptPlants, []receiver{
+	{"chromium", startPage, pagePlants, []receiver{
 		{name: "useEvents", transports: everyTransport, renders: true, public: true, smallPages: true},
 		{name: "useLiveState", transports: everyTransport, renders: true, public: true, smallPages: true},
-		{name: "usePresence", transports: everyTransport, renders: true, smallPages: true}, // with useConnectionState
+		{name: "usePresence", transports: everyTransport, renders: true, ownText: true, smallPages: true}, // with useConnectionState
 		{name: "pusher", tokenless: true},
 	}},
 	{"go", startGo, goPlants, []receiver{
@@ -80,7 +81,7 @@ type condition struct {
 	action  cell.Action // of the application, at a few random tokens
 	expires bool        // the clients' tokens expire in the middle
 	kills   bool        // in the middle, the node dies that the clients use and that leads the topic
-	planted string      // the fault that the token in the middle triggers in a client with plants
+	planted string      // the fault that one token triggers in a client with plants
 }
 
 // These run two at a time.
@@ -103,9 +104,15 @@ var soleConditions = []condition{
 	{name: "node is killed", tokens: 600, kills: true},
 }
 
+// awaited reports whether the condition occurs in each cell at its own time, which the feed must wait for.
+func (c condition) awaited() bool { return c.action != "" || c.expires }
+
 func (c condition) appliesTo(r receiver, transport string) bool {
 	if c.backlog && !harness.LongChaos() {
 		return c.short == (r.worker || r.smallPages && strings.HasSuffix(transport, "poll"))
+	}
+	if hookFaults[c.planted] != "" {
+		return r.renders && (c.planted == stale || !r.ownText)
 	}
 	switch c.action {
 	case cell.Timeout:
@@ -121,7 +128,7 @@ func TestEveryEventReachesTheApplication(t *testing.T) {
 	s := newSite(t)
 	t.Run("planted", func(t *testing.T) {
 		peers := startPrograms(t, s, true)
-		for _, fault := range []string{lost, repeated} {
+		for _, fault := range []string{lost, repeated, omitted, doubled, stale} {
 			t.Run(fault, func(t *testing.T) { run(t, s, peers, condition{name: fault, tokens: 20, planted: fault}) })
 		}
 	})

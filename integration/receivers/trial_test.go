@@ -21,6 +21,9 @@ import (
 const (
 	marksOfCell = 6
 	leeway      = 5 * time.Second // for which nodes accept an expired token
+
+	staleWait = 2 * time.Second // for a token that a planted bug never shows
+	lastShown = "it shows the last token"
 )
 
 // trial is a cell under way.
@@ -35,6 +38,7 @@ type trial struct {
 	mu                 sync.Mutex // guards what follows
 	judge              judge
 	ready, acted, done bool
+	shortLived         bool // it has had such a token
 	shown              string
 	err                error // the first
 }
@@ -51,15 +55,17 @@ func startCells(t *testing.T, cells *sync.WaitGroup, f *feed, p *peer, r receive
 		}
 		f.unready.Add(1)
 		f.waiting.Add(1)
-		ready, receiving := sync.OnceFunc(f.unready.Done), sync.OnceFunc(f.waiting.Done)
+		f.acting.Add(1)
+		ready, receiving, acted := sync.OnceFunc(f.unready.Done), sync.OnceFunc(f.waiting.Done), sync.OnceFunc(f.acting.Done)
 		cells.Go(func() {
+			defer acted()
 			defer receiving()
 			defer ready()
 			t.Run(path.Join(p.name, r.name, transport), func(t *testing.T) {
 				c := startTrial(t, f, p, r, transport)
 				c.await("it is ready", func() bool { return c.ready })
 				ready()
-				c.receive(t, receiving)
+				c.receive(t, receiving, acted)
 				c.finish(t)
 			})
 		})
@@ -83,11 +89,11 @@ func startTrial(t *testing.T, f *feed, p *peer, r receiver, transport string) *t
 	return c
 }
 
-// drawMarks draws times of up to 50 ms, of which many are shorter than a round trip.
+// drawMarks draws times of up to 50 ms, of which many are shorter than a round trip. The first mark precedes the tail.
 func drawMarks(f *feed, random *rand.Rand) map[string]float64 {
 	marks := map[string]float64{}
-	for f.action != "" && len(marks) < marksOfCell {
-		marks[f.token(firstToken+1+random.IntN(f.tokens-1))] = 50 * math.Pow(random.Float64(), 3)
+	for end := f.tail(); f.action != "" && len(marks) < marksOfCell; end = f.last() + 1 {
+		marks[f.token(firstToken+1+random.IntN(end-firstToken-1))] = 50 * math.Pow(random.Float64(), 3)
 	}
 	return marks
 }
@@ -104,17 +110,30 @@ func (c *trial) createConsumer(t *testing.T) {
 
 // token is the backend's response to the client. Like a cache, it repeats a token until shortly before its expiry.
 func (c *trial) token() string {
-	expiry := c.feed.expiry
 	switch {
-	case c.public && c.feed.action != cell.Publish && !c.feed.expires:
+	case c.feed.expires:
+		return tokenUntil(c.nextExpiry())
+	case c.public && c.feed.action != cell.Publish:
 		return ""
-	case time.Until(expiry) < 500*time.Millisecond:
-		c.take(cell.Report{Acted: c.feed.expires})
-		return tokenUntil(time.Now().Add(time.Hour))
-	case c.warned:
-		return tokenUntil(expiry)
 	}
-	return tokenUntil(expiry.Add(-leeway))
+	return tokenUntil(time.Now().Add(time.Hour))
+}
+
+// nextExpiry is that of the client's next token. The condition has occurred when a lasting one replaces a short-lived one.
+func (c *trial) nextExpiry() time.Time {
+	at, short := c.feed.expiry.next()
+	c.mu.Lock()
+	replaced := c.shortLived && !short
+	c.shortLived = c.shortLived || short
+	c.mu.Unlock()
+	c.take(cell.Report{Acted: replaced})
+	switch {
+	case !short:
+		return time.Now().Add(time.Hour)
+	case c.warned:
+		return at
+	}
+	return at.Add(-leeway)
 }
 
 // take records a report.
@@ -140,6 +159,10 @@ func (c *trial) take(r cell.Report) {
 // await waits for a condition, which it checks under the lock, or until the trial has failed.
 func (c *trial) await(what string, reached func() bool) {
 	for {
+		patience := c.feed.site.patience()
+		if c.feed.planted == stale && what == lastShown {
+			patience = staleWait
+		}
 		c.mu.Lock()
 		over := c.err != nil || reached()
 		c.mu.Unlock()
@@ -151,7 +174,7 @@ func (c *trial) await(what string, reached func() bool) {
 		case <-c.changed:
 		case <-c.peer.gone:
 			c.take(cell.Report{Error: "the program has exited"})
-		case <-time.After(c.feed.site.patience()):
+		case <-time.After(patience):
 			if c.peer.reports.Load() == reports { // otherwise the program is busy with other cells
 				c.take(cell.Report{Error: "timed out waiting until " + what})
 			}
@@ -160,7 +183,7 @@ func (c *trial) await(what string, reached func() bool) {
 }
 
 // receive lets the application read until it has everything.
-func (c *trial) receive(t *testing.T, receiving func()) {
+func (c *trial) receive(t *testing.T, receiving, acted func()) {
 	f := c.feed
 	select {
 	case <-f.going:
@@ -172,6 +195,10 @@ func (c *trial) receive(t *testing.T, receiving func()) {
 	c.peer.send(cell.Order{ID: c.id, Go: true})
 	c.await("it has the first token", func() bool { return c.judge.count() > 0 })
 	receiving()
+	if f.awaited() {
+		c.await("the condition has occurred", func() bool { return c.acted })
+	}
+	acted()
 	<-f.published
 	if c.worker {
 		c.awaitConsumer()
@@ -179,10 +206,7 @@ func (c *trial) receive(t *testing.T, receiving func()) {
 		c.await("it has the last token", func() bool { return c.judge.count() == f.tokens })
 	}
 	if c.renders {
-		c.await("it shows the last token", func() bool { return c.shown != "" })
-	}
-	if f.action != "" || f.expires {
-		c.await("the condition has occurred", func() bool { return c.acted })
+		c.await(lastShown, func() bool { return c.shown != "" })
 	}
 }
 
@@ -218,6 +242,10 @@ func (c *trial) finish(t *testing.T) {
 	case f.planted == "" && err != nil:
 		f.site.failed.Store(true)
 		t.Errorf("after %d of %d tokens: %v", count, f.tokens, err)
+	case hookFaults[f.planted] != "":
+		if want := hookFaults[f.planted]; err == nil || count != f.tokens || !strings.Contains(err.Error(), want) {
+			t.Errorf("a token was %s: got %v after %d tokens, want an error with %q after %d", f.planted, err, count, want, f.tokens)
+		}
 	case f.planted != "" && (err == nil || count != c.judge.countAt(f.planted)):
 		t.Errorf("a token was %s: got %v after %d tokens, want an error after %d", f.planted, err, count, c.judge.countAt(f.planted))
 	}

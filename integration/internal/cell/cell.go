@@ -6,7 +6,8 @@
 //
 //  1. The test sends start. The program creates a client for the cell.
 //  2. The program reports ready once the receiver would get every later event, and reads nothing until it gets go.
-//  3. The application reports each token as got, and performs the cell's action at each mark.
+//  3. The application reports each token as got, and performs the cell's action at each mark. The test holds back
+//     the last quarter of the tokens until it has reported acted.
 //  4. The test sends stop. The program closes the receiver, and reports done.
 //
 // A cell's topic is a resumable stream and a Pusher channel too. Its first event has the type "start". Tokens follow,
@@ -58,7 +59,7 @@ type Report struct {
 	Ready   bool   `json:"ready,omitempty"`
 	Got     string `json:"got,omitempty"`     // one or more tokens, joined
 	Attempt int    `json:"attempt,omitempty"` // of those tokens, from a worker
-	Acted   bool   `json:"acted,omitempty"`   // the action has happened; a cell in which it never does fails
+	Acted   bool   `json:"acted,omitempty"`   // the action has happened, and is not just scheduled
 	Shown   string `json:"shown,omitempty"`   // all that a component has rendered, once that ends with the last token
 	Error   string `json:"error,omitempty"`   // a gap, or a failure that is neither temporary nor the application's own
 	Done    bool   `json:"done,omitempty"`

@@ -101,6 +101,13 @@ func (a *app) act(token string) {
 	if !marked || a.Action == cell.Timeout {
 		return
 	}
+	if a.Action == cell.Cancel {
+		time.AfterFunc(pause, func() {
+			leave()
+			a.report(cell.Report{Acted: true})
+		})
+		return
+	}
 	a.report(cell.Report{Acted: true})
 	switch a.Action {
 	case cell.Slow:
@@ -114,8 +121,6 @@ func (a *app) act(token string) {
 		}
 	case cell.Unsubscribe:
 		leave()
-	case cell.Cancel:
-		time.AfterFunc(pause, leave)
 	}
 }
 

@@ -91,16 +91,26 @@ class App {
     delete marks[token];
     if (action === "timeout") return void (this.limitMs = ms);
     if (action === "hide") return void setTimeout(() => this.hide(ms), ms);
+    if (action === "cancel") return void setTimeout(() => this.cancel(leaving), ms);
     this.report({ acted: true });
     if (action === "publish") return this.client.publish("replies", token).catch((error) => this.finished || this.fail(error));
     if (action === "unsubscribe") return leaving.abort();
-    if (action === "cancel") return void setTimeout(() => leaving.abort(), ms);
     if (action === "throw") {
       this.uncaught++;
       throw new Planned(token);
     }
     if (!blocking) return sleep(ms);
     for (const until = performance.now() + ms / 5; performance.now() < until;);
+  }
+
+  cancel(leaving) {
+    leaving.abort();
+    this.report({ acted: true });
+  }
+
+  timedOut() {
+    this.limitMs = undefined;
+    this.report({ acted: true });
   }
 
   /** The handler of a subscription. */

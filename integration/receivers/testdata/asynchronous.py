@@ -68,6 +68,9 @@ class App:
         if self.cell["action"] == "timeout":
             self.limit = ms / 1000
             return
+        if self.cell["action"] == "cancel":
+            asyncio.get_running_loop().call_later(ms / 1000, self.cancel)
+            return
         self.report(acted=True)
         match self.cell["action"]:
             case "slow":
@@ -79,8 +82,10 @@ class App:
             case "unsubscribe":
                 self.leave()
                 await asyncio.sleep(0)
-            case "cancel":
-                asyncio.get_running_loop().call_later(ms / 1000, self.leave)
+
+    def cancel(self):
+        self.leave()
+        self.report(acted=True)
 
     async def read(self, iterator):
         """Returns the next item, or None at the end."""

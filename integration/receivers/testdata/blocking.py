@@ -61,6 +61,9 @@ class App:
         ms = self.cell["marks"].pop(token, None)
         if ms is None:
             return
+        if self.cell["action"] == "cancel":
+            threading.Timer(ms / 1000, self.cancel, [self.leave]).start()
+            return
         self.report(acted=True)
         match self.cell["action"]:
             case "slow":
@@ -71,8 +74,10 @@ class App:
                 self.client.publish("replies", token)
             case "unsubscribe":
                 self.leave()
-            case "cancel":
-                threading.Timer(ms / 1000, self.leave).start()
+
+    def cancel(self, leave):
+        leave()
+        self.report(acted=True)
 
     def subscribe(self):
         def on_gap(gap):

@@ -3,7 +3,7 @@ import { createInterface } from "node:readline";
 import { LiveState } from "@pushd/client/live-state";
 import { createResumableStreamContext } from "@pushd/client/server";
 import WebSocket from "ws";
-import { POLL_MS, Planned, aborted, liveOptions, serve } from "./app.mjs";
+import { POLL_MS, Planned, aborted, liveOptions, serve, sleep } from "./app.mjs";
 
 const NEIGHBOR_TOKENS = 150; // after which a neighbor subscribes or unsubscribes
 
@@ -28,12 +28,26 @@ async function shared(app, signal) {
 async function iterator(app, signal) {
   await app.ready();
   const subscription = app.client.subscribe(app.cell.topic, { ...app.options, signal });
+  const events = app.cell.action === "timeout" ? withTimeouts(app, subscription) : subscription;
   try {
-    for await (const event of subscription) await app.handle(event);
+    for await (const event of events) await app.handle(event);
   } catch (error) {
     if (!(error instanceof Planned)) throw error;
   }
   app.cursor = subscription.cursor;
+}
+
+/** Races each next() against the time limit. One that has lost is still pending and takes the next event, so it is kept. */
+async function* withTimeouts(app, subscription) {
+  const events = subscription[Symbol.asyncIterator]();
+  for (;;) {
+    const pending = events.next();
+    const inTime = app.limitMs === undefined || await Promise.race([pending, sleep(app.limitMs)]);
+    if (!inTime) app.timedOut();
+    const { done, value } = await pending;
+    if (done) return;
+    yield value;
+  }
 }
 
 async function stream(app, signal) {
@@ -59,8 +73,7 @@ async function read(app, source, signal, handle) {
   const timeOut = () => {
     reader.releaseLock();
     reader = source.getReader();
-    app.limitMs = undefined;
-    app.report({ acted: true });
+    app.timedOut();
   };
   while (!signal.aborted) {
     const current = reader, timer = app.limitMs !== undefined && setTimeout(timeOut, app.limitMs);
