@@ -129,7 +129,7 @@ func (f *feed) token(offset int) string {
 func (f *feed) burst(t *testing.T, random *rand.Rand) {
 	if f.expires {
 		// The middle token is due at the expiry, so the tail follows it.
-		time.Sleep(time.Until(f.expiry.fix()) - time.Duration(f.tokens/2)*perToken)
+		time.Sleep(time.Until(f.expiry.fix().Add(-time.Duration(f.tokens/2) * perToken)))
 	}
 	next := firstToken + 1
 	switch {

@@ -158,9 +158,10 @@ func (c *trial) take(r cell.Report) {
 
 // await waits for a condition, which it checks under the lock, or until the trial has failed.
 func (c *trial) await(what string, reached func() bool) {
+	futile := c.feed.planted == stale && what == lastShown
 	for {
 		patience := c.feed.site.patience()
-		if c.feed.planted == stale && what == lastShown {
+		if futile {
 			patience = staleWait
 		}
 		c.mu.Lock()
@@ -175,7 +176,7 @@ func (c *trial) await(what string, reached func() bool) {
 		case <-c.peer.gone:
 			c.take(cell.Report{Error: "the program has exited"})
 		case <-time.After(patience):
-			if c.peer.reports.Load() == reports { // otherwise the program is busy with other cells
+			if futile || c.peer.reports.Load() == reports { // otherwise the program is busy with other cells
 				c.take(cell.Report{Error: "timed out waiting until " + what})
 			}
 		}
