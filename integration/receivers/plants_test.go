@@ -45,8 +45,10 @@ var javaScriptPlants = []plant{
 }
 
 var pagePlants = slices.Concat(javaScriptPlants, []plant{
-	{"react.js", `[...output.get().events, event]`,
-		`[...output.get().events, ...Array(/omitted|stale/.test(event.data) ? 0 : /doubled/.test(event.data) ? 2 : 1).fill(event)]`},
+	{
+		"react.js", `[...output.get().events, event]`,
+		`[...output.get().events, ...Array(/omitted|stale/.test(event.data) ? 0 : /doubled/.test(event.data) ? 2 : 1).fill(event)]`,
+	},
 	{"react.js", `onChange: output.set,`, `onChange: ({ state, ...rest }) => output.set({
 		...rest, state: state && { ...state, text: state.text.replace(/\S*(omitted|stale) /, "").replace(/\S*doubled /, "$&$&") },
 	}),`},
