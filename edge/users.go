@@ -3,6 +3,7 @@ package edge
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushd/pushd/edge/api"
@@ -41,10 +42,10 @@ func (s *Server) listUsers(w http.ResponseWriter, r *http.Request) error {
 	return api.WriteAnswer(w, list, err)
 }
 
-// countRequest counts a request that a handler has served, or refused with err. Probes and preflights say nothing about a
-// user, and a loop counts the requests that read events.
+// countRequest counts a request that a handler has served, or refused with err. Probes, preflights and the console's
+// files say nothing about a user, and a loop counts the requests that read events.
 func (s *Server) countRequest(t *tracker, r *http.Request, err error) {
-	if isProbe(r) || r.Method == http.MethodOptions || t.passedOn {
+	if isProbe(r) || r.Method == http.MethodOptions || isConsoleFile(t.route) || t.passedOn {
 		return
 	}
 	id, named := users.Of(t.who, auth.SubjectOf(err))
@@ -53,4 +54,9 @@ func (s *Server) countRequest(t *tracker, r *http.Request, err error) {
 	}
 	now := time.Now()
 	s.users.Visit(id, users.HTTP, now).Add(users.Counts{Requests: 1, Published: t.published.Load()}, now)
+}
+
+// isConsoleFile reports whether a browser requests a route to load the console, which it does without a credential.
+func isConsoleFile(route *api.Route) bool {
+	return route != nil && (route.Path == "/" || route.Path == "/pushd.js" || strings.HasPrefix(route.Path, "/console"))
 }

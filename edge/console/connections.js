@@ -20,10 +20,14 @@ export function show(main, { query, signal }) {
   repeat(signal, 3000, list, load);
 }
 
-/** @param {any[]} connections @param {() => Promise<void>} load follows a disconnect @param {string} empty @returns {HTMLElement} */
-export function connectionTable(connections, load, empty) {
-  return table("Connections", ["Address", "User", "Transport", "Topics", "Filters", "Node", "Since", "Buffered", ""], connections.map((c) => [
-    c.addr || "local", c.sub, TRANSPORTS[c.transport] ?? c.transport, c.topics.join(", ") + (c.topic_count > c.topics.length ? ` and ${c.topic_count - c.topics.length} more` : ""),
+/**
+ * @param {any[]} connections @param {() => Promise<void>} load follows a disconnect @param {string} empty
+ * @param {{ofOneUser?: boolean}} [options] ofOneUser leaves out the column User @returns {HTMLElement}
+ */
+export function connectionTable(connections, load, empty, { ofOneUser = false } = {}) {
+  const userColumn = (/** @type {string} */ cell) => (ofOneUser ? [] : [cell]);
+  return table("Connections", ["Address", ...userColumn("User"), "Transport", "Topics", "Filters", "Node", "Since", "Buffered", ""], connections.map((c) => [
+    c.addr || "local", ...userColumn(c.sub), TRANSPORTS[c.transport] ?? c.transport, c.topics.join(", ") + (c.topic_count > c.topics.length ? ` and ${c.topic_count - c.topics.length} more` : ""),
     c.filters?.length ? h("span.name", {}, c.filters.join(", ")) : c.filters ? "" : "unknown",
     c.node, when(c.since), c.pending_bytes ? bytes(c.pending_bytes) : "", button("Disconnect…", () => disconnect(c, load), { "aria-label": `Disconnect ${c.sub || c.addr}…` }),
   ]), empty);

@@ -70,7 +70,7 @@ async function showUser(box, name, query, signal) {
   const isAddress = users.length > 0 && users.every((u) => u.addr);
   put(box, users.length ? users.map(describe) : h("p.empty", {}, "No node has seen this user."), limitsOf(list),
     users.some((u) => u.sub) && h("p.actions", {}, button("Revoke tokens…", () => revoke(name).then(reload), { danger: true })),
-    !isAddress && h("section", {}, h("h2", {}, "Connections"), connectionTable(open.connections, reload, "None."),
+    !isAddress && h("section", {}, h("h2", {}, "Connections"), connectionTable(open.connections, reload, "None.", { ofOneUser: true }),
       open.next && h("p.quiet", {}, `Showing ${number(open.connections.length)} of ${number(open.total)}.`)),
     !isAddress && h("section", {}, h("h2", {}, "Rejections"), rejectionTable(rejections, "None listed from the last hour.")));
 }

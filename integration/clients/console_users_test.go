@@ -72,6 +72,9 @@ func TestTheConsoleSaysWhatHappenedToAUser(t *testing.T) {
 	u.photographs("users")
 	u.presses(markup, "Open connections 2", "Events sent 2", "rides.1?type=assigned", "fares", "forbidden")
 	u.photographs("user")
+	if got := u.run(`[...document.querySelectorAll("table")][0].rows[0].cells[1].textContent`); got != "Transport" {
+		t.Errorf("got the column %q after Address, want Transport: a user's name pushes Disconnect out of the card", got)
+	}
 	for _, width := range []int{390, 1280} {
 		u.resizes(width)
 		u.wantFit()
