@@ -22,7 +22,8 @@ func devCommand() *cli.Command {
 		Name: "dev", Usage: "run a temporary cluster in one process, with the console",
 		Description: "Also accepts the settings of pushctl agent as flags, such as --allow-origin or --auth-hs256-key-file,\n" +
 			"except --data-dir, --join and --bootstrap. It ignores their PUSHD_* variables.\n" +
-			"A node name or an address applies to the first node. Webhooks may call local endpoints.\n" +
+			"A node name or an address applies to the first node; with port 0, all nodes pick free ports.\n" +
+			"Webhooks may call local endpoints.\n" +
 			"Web Push gets a temporary key unless --webpush-key-file is given.",
 		Flags: flags, Action: withQueuedOutput(runDev),
 	}

@@ -88,3 +88,10 @@ func TestDevRefusesWhatWouldMakeItPermanentOrOpen(t *testing.T) {
 		}
 	}
 }
+
+func TestDevWithPort0PicksFreePortsForEveryNode(t *testing.T) {
+	first, second := startDevCommand(t, "-n 3"), startDevCommand(t, "-n 3")
+	if out := first + second; strings.Contains(out, ":7350/") || strings.Contains(out, ":7360/") {
+		t.Errorf("got %s, want no default port", out)
+	}
+}

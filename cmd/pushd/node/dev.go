@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -92,7 +93,8 @@ func startDev(ctx context.Context, first Config, count int, dir string) (nodes [
 		c.DataDir, c.PortOffset = filepath.Join(dir, name), first.PortOffset+10*i
 		if i > 0 {
 			c.NodeName, c.Join = name, []string{nodes[0].GossipAddr()}
-			c.ClientAddr, c.PeerAddr, c.GossipAddr, c.AdvertiseAddr, c.HealthAddr, c.ClientSocket, c.ClientSocketMode = "", "", "", "", "", "", ""
+			c.ClientAddr, c.PeerAddr, c.GossipAddr = furtherAddr(c.ClientAddr), furtherAddr(c.PeerAddr), furtherAddr(c.GossipAddr)
+			c.AdvertiseAddr, c.HealthAddr, c.ClientSocket, c.ClientSocketMode = "", "", "", ""
 		} else if count > 1 && c.Role == placement.RoleEdge {
 			c.Role = "" // one node must store the events
 		}
@@ -108,6 +110,14 @@ func startDev(ctx context.Context, first Config, count int, dir string) (nodes [
 		}
 	}
 	return nodes, nil
+}
+
+// furtherAddr returns the address of a node after the first: any free port if the first has port 0, and else "" for the default.
+func furtherAddr(first string) string {
+	if _, port, _ := net.SplitHostPort(first); port == "0" {
+		return localPort(0)
+	}
+	return ""
 }
 
 // stopDev ends the nodes at once: there is nobody to hand over to.
