@@ -33,6 +33,7 @@ const killDelay = 5 * time.Second
 func consumeCommand() *cli.Command {
 	return &cli.Command{
 		Name: "consume", Usage: "work on a consumer's events: run a command for each, or print them",
+		ArgsUsage: "NAME",
 		UsageText: "pushctl consume NAME [--concurrency N] [-- COMMAND [ARGUMENT…]]",
 		Description: `The command gets the payload on standard input. Exit status 0 acknowledges the event; after any other it is retried with backoff,
 and its dead letter cites the status. Its environment has PUSHD_EVENT_TOPIC, _OFFSET, _EPOCH, _ID, _TIME, _TYPE, _CONTENT_TYPE, _SENDER, _ATTEMPT, _MAX_ATTEMPTS and _HEADERS (JSON).

@@ -64,10 +64,7 @@ func refuseEmptySelectors(c *cli.Context) error {
 		names = append(names, "owner", "sub", "node") // elsewhere, an empty one means nobody
 	}
 	for _, name := range names {
-		values := c.StringSlice(name)
-		if values == nil {
-			values = []string{c.String(name)}
-		}
+		values := flagValues(c, name)
 		if c.IsSet(name) && slices.ContainsFunc(values, func(v string) bool { return len(input.List(v)) == 0 }) {
 			hint := "give a value, or omit the flag"
 			if c.Command.Name == "update" && name != "header" {

@@ -230,7 +230,7 @@ func inherit(commands []*cli.Command) {
 		c.Flags = ownFlagsFirst(c.Flags)
 		addSpellings(c)
 		if c.Before == nil { // "check node" has its own, and no selectors
-			c.Before = refuseEmptySelectors
+			c.Before = checkSelectors
 		}
 		c.OnUsageError = usageError
 		c.HideHelpCommand = true

@@ -74,3 +74,17 @@ func TestATerminalIsAskedBeforeWorkIsDiscardedOrRepeated(t *testing.T) {
 		}
 	}
 }
+
+func TestATerminalIsAskedBeforeAPatternIsRemoved(t *testing.T) {
+	t.Setenv("PUSHD_SERVER", startNode(t))
+	mustPushd(t, "", "publish", "t.a", "x")
+	for _, c := range []struct {
+		reply          string
+		removal, topic int // exit codes
+	}{{"n", exitFailed, exitOK}, {"", exitFailed, exitOK}, {"y", exitOK, exitNotFound}} {
+		if code := runWithReply(t, c.reply, "topics", "rm", "t.*"); code != c.removal {
+			t.Errorf("%q: got exit code %d, want %d", c.reply, code, c.removal)
+		}
+		wantRun(t, "topics info t.a", c.topic)
+	}
+}

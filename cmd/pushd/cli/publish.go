@@ -25,6 +25,7 @@ import (
 func publishCommand() *cli.Command {
 	return &cli.Command{
 		Name: "publish", Aliases: []string{"pub"}, Usage: "publish an event, or one per line",
+		ArgsUsage: "TOPIC DATA",
 		UsageText: "pushctl publish TOPIC DATA\npushctl publish TOPIC - < file\npushctl publish --lines TOPIC [FILE]",
 		Flags: append(clientFlags(),
 			&cli.BoolFlag{Name: "lines", Usage: "publish each line of FILE or standard input as one event, in order and exactly once; blank lines are skipped for JSON"},

@@ -15,8 +15,10 @@ func topicsCommand() *cli.Command {
 	c := listNoun("topics", "list topics", topicFlags, withClient(0, listTopics), &cli.Command{
 		Name: "info", Usage: "show one topic", ArgsUsage: "TOPIC", Flags: append(clientFlags(), staleFlag()), Action: withClient(1, showTopic),
 	}, &cli.Command{
-		Name: "rm", Usage: "delete a topic and all its events, including pending ones", ArgsUsage: "TOPIC", Flags: append(clientFlags(), dryRunFlag(), forceFlag()),
-		Action: withClient(1, removeTopic),
+		Name: "rm", Usage: "delete a topic, or all topics of a pattern, with their stored and pending events", ArgsUsage: "TOPIC|PATTERN",
+		Description: "With a pattern such as 't.acme.**', it asks on a terminal and needs --force in a script.\n" +
+			"After an interruption, run it again. Dead letters, Web Push devices and presence logs remain.",
+		Flags: append(clientFlags(), dryRunFlag(), forceFlag()), Action: withClient(1, removeTopic),
 	})
 	c.Usage, c.ArgsUsage = "list topics, or show one", "[TOPIC]"
 	c.Action = withClient(1, func(c *cli.Context, cl *client.Client, p *printer) error {
@@ -64,6 +66,9 @@ func removeTopic(c *cli.Context, cl *client.Client, p *printer) error {
 		return usage.New("name the topic to delete", "pushctl topics rm --help")
 	}
 	name := c.Args().First()
+	if looksLikePattern(name) {
+		return removeMatching(c, cl, p)
+	}
 	if c.Bool("dry-run") && protocol.IsSystemTopic(name) {
 		return protocol.Forbidden.Errorf("topic %s is a system topic and cannot be deleted", protocol.Quote(name))
 	}
