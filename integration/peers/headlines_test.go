@@ -20,6 +20,7 @@ var headlines = []headline{
 	{"the same over TLS", browsersSection, "WebSocket: KiB just after connecting", false},
 	{"µs of CPU per delivery to many WebSockets, over TLS", browsersSection, "WebSocket: µs of CPU per delivery", false},
 	{"ms without publishing when the leader is killed", "failover", "the leader is killed", false},
+	{"the same when it is frozen", "failover", "its process is frozen", false},
 	{"synced events per second across zones, 32 publishers", "zones-rate", "32 waiting publishers", true},
 	{"µs of CPU per delivery with a topic per user", steadySection, "µs of CPU per delivery", false},
 	{"ms until such a delivery on one core, p99", steadySection, "ms until delivery, p99", false},
