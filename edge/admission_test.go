@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/edge/auth"
-	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/edge/internal/admission"
+	"github.com/pushd/pushd/edge/netpoll"
 	"github.com/pushd/pushd/protocol"
 )
 
