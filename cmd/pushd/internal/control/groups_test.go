@@ -22,26 +22,36 @@ func (m stuckMachine) Apply(entries []raftstore.Entry) []any {
 func (stuckMachine) Snapshot() (raftstore.Snapshot, error) { return nil, errors.New("none") }
 func (stuckMachine) Restore(io.Reader, string) error       { return nil }
 
-// What a group that closes has taken may be stored: other nodes would store it a second time if they were told that it
-// surely is not.
-func TestAnEntryUnderWayWhenItsGroupClosesMayBeStored(t *testing.T) {
+func listen(t *testing.T) net.Listener {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return listener
+}
+
+// leadAlone returns a group whose only voter is a node, once that leads. The caller closes the store.
+func leadAlone(t *testing.T, id string, m stuckMachine) (*raftstore.Store, *raftstore.Group) {
 	refused := func(context.Context, string) (net.Conn, error) { return nil, errors.New("there is no other node") }
-	store, err := raftstore.Open(raftstore.Options{Dir: t.TempDir(), NodeID: "a", Listener: listener, Dial: refused})
+	store, err := raftstore.Open(raftstore.Options{Dir: t.TempDir(), NodeID: id, Listener: listen(t), Dial: refused})
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := stuckMachine{make(chan struct{}), make(chan struct{})}
-	group, err := store.OpenGroup(1, m, []string{"a"})
+	group, err := store.OpenGroup(1, m, []string{id})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for !group.IsLeader() {
 		<-group.Changes()
 	}
+	return store, group
+}
+
+// What a group that closes has taken may be stored: other nodes would store it a second time if they were told that it
+// surely is not.
+func TestAnEntryUnderWayWhenItsGroupClosesMayBeStored(t *testing.T) {
+	m := stuckMachine{make(chan struct{}), make(chan struct{})}
+	store, group := leadAlone(t, "a", m)
 	proposed := make(chan error, 1)
 	go func() {
 		_, err := propose(t.Context(), group, []byte("x"))
@@ -50,7 +60,7 @@ func TestAnEntryUnderWayWhenItsGroupClosesMayBeStored(t *testing.T) {
 	<-m.applying
 	closed := make(chan error, 1)
 	go func() { closed <- store.Close() }()
-	err = <-proposed
+	err := <-proposed
 	if !errors.Is(err, broker.ErrOutcomeUnknown) || errors.Is(err, broker.ErrNotLeader) {
 		t.Errorf("got %v, want only that the outcome is unknown", err)
 	}

@@ -11,34 +11,7 @@ import (
 	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/cmd/pushd/internal/peercall"
-	"github.com/pushd/pushd/raftstore"
 )
-
-func listen(t *testing.T) net.Listener {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return listener
-}
-
-// groupOf returns a group whose only voter is a node.
-func groupOf(t *testing.T, id string) *raftstore.Group {
-	refused := func(context.Context, string) (net.Conn, error) { return nil, errors.New("there is no other node") }
-	store, err := raftstore.Open(raftstore.Options{Dir: t.TempDir(), NodeID: id, Listener: listen(t), Dial: refused})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = store.Close() })
-	group, err := store.OpenGroup(1, stuckMachine{}, []string{id})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for !group.IsLeader() {
-		<-group.Changes()
-	}
-	return group
-}
 
 // A node that was removed from a group of two can only ask the voter about that voter's link to itself.
 func TestASingleOtherVoterProvesNoThrottledLink(t *testing.T) {
@@ -62,7 +35,9 @@ func TestASingleOtherVoterProvesNoThrottledLink(t *testing.T) {
 	dir := &datadir.Dir{}
 	dir.NodeID = "removed"
 	n := New(Options{Dir: dir, Peers: peercall.Caller{Self: "removed", Link: links["removed"], Gossip: gossip}})
-	if n.hasSlowestLink(t.Context(), groupOf(t, "voter")) {
+	store, group := leadAlone(t, "voter", stuckMachine{})
+	defer store.Close()
+	if n.hasSlowestLink(t.Context(), group) {
 		t.Error("got a verdict, want none")
 	}
 }
