@@ -38,7 +38,7 @@ export function useRenderRequest() {
 }
 
 /**
- * Counts a hook, and returns its cleanup. The counters start anew once no hook is left, because an application's tests may all run in one task.
+ * Counts a hook, and returns its cleanup. The counters reset once no hook is left, because an application's tests may all run in one task.
  * @param {unknown} key the hook's key in deferred
  */
 function mount(key) {
