@@ -20,6 +20,7 @@ const (
 	catchUpPeriod   = 20 * time.Millisecond  // the same while replicas of this node catch up
 	transferPeriod  = time.Second            // between two hand-overs of leaders by preference
 	yieldWithin     = 2 * time.Second        // a leader with a full disk has handed over, if it can
+	plannedDrain    = ChangeTimeout / 2      // for which a leader waits for its deliveries before it hands over
 	yieldDrain      = 200 * time.Millisecond // for which a leader that cannot serve waits for its deliveries, while requests wait for it
 	caughtUpWithin  = 2 * time.Second        // a learner that answered so long ago is not promoted
 	lagging         = 10 * time.Second       // a follower that has lacked entries for so long is not up to date, for the metrics

@@ -42,7 +42,7 @@ func (p Probe) Commit(ctx context.Context, entry []byte) ([]byte, error) {
 
 // Transfer moves a group's leadership to any other voter.
 func (p Probe) Transfer(ctx context.Context, g *raftstore.Group) error {
-	return p.n.transfer(g)(ctx, "")
+	return p.n.transferWithin(g, plannedDrain)(ctx, "")
 }
 
 // ConvergeUnconfirmed takes one step towards a placement that the catalog's leader does not confirm.

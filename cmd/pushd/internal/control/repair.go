@@ -126,7 +126,7 @@ func (w repairer) awaitRedundancy(ctx context.Context, p uint16, r *replica) err
 			return ctx.Err()
 		}
 	}
-	return raftstore.ErrNotLeader
+	return fmt.Errorf("the source is node %s: %w", withTrouble(w.n.cfg.NodeName, w.n.briefReport()), raftstore.ErrNotLeader)
 }
 
 // rebuild empties one target. It checks both replicas again first, because the order rests on earlier comparisons.

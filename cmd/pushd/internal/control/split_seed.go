@@ -27,7 +27,8 @@ type seedOrder struct {
 // seeder creates and opens this node's replicas of new partitions.
 type seeder struct {
 	n      *Controller
-	newest atomic.Pointer[catalog.Catalog] // the first version with the newest partition
+	newest atomic.Pointer[catalog.Catalog]    // the first version with the newest partition
+	known  atomic.Pointer[map[string]reading] // of the parent's voters, when the last split was prepared
 
 	// turn has capacity 1. It is held while a replica is seeded or opened, and guards what follows.
 	turn     chan struct{}
@@ -51,6 +52,7 @@ func (s *seeder) serve(ctx context.Context, _ string, req []byte) ([]byte, error
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	if order.Split.Attempt == 0 {
+		s.known.Store(new(s.n.askFitness(ctx, order.Voters))) // now, because no publish waits yet
 		return nil, parent.Sync(ctx, order.Prepared)
 	}
 	return nil, s.seed(ctx, parent, order)
@@ -135,11 +137,19 @@ func (s *seeder) open(current *catalog.Catalog, p uint16) error {
 	if isChild && split == s.last {
 		s.last = catalog.Split{}
 		r.current.Store(time.Since(s.seededAt) < freshSeed && raftstore.SeedsOf(n.store).Attempt(group) != 0)
-		if current.Partitions[p][0] == r.self {
+		if s.firstLeader(current.Partitions[p]) == r.self {
 			raftstore.ElectFirst(g)
 		}
 	}
 	n.groups.put(p, r)
 	n.broker.OpenPartition(p, r)
 	return nil
+}
+
+// firstLeader returns the replica that stands for a child's first election: the preferred leader, unless another is fitter.
+func (s *seeder) firstLeader(replicas []string) string {
+	if known := s.known.Load(); known != nil {
+		return fittest(replicas, *known)
+	}
+	return replicas[0]
 }

@@ -43,6 +43,7 @@ func TestWhatRejectsASplitAndWhatDelaysAMove(t *testing.T) {
 		"silent":             {func(l *layout) { l.reports = l.reports[:3] }, "node d is not responding", "paused: node d"},
 		"leaderless":         {func(l *layout) { l.reports[0].Groups[1].Leader = "" }, "partition 1 has no leader", "electing"},
 		"lagging":            {func(l *layout) { l.reports[0].Groups[1].Replicas[2].LagMS = 60_000 }, "2 of 3 replicas", "copying partition 1 to node c"},
+		"stalled":            {func(l *layout) { l.reports[2].Groups[1].Current, l.reports[2].StalledFor = false, stallReported }, "2 of 3 replicas", "to node c, whose disk is stalled"},
 		"diverged":           {func(l *layout) { l.reports[1].Groups[0].Missing = map[string]uint64{"a": 1} }, "node b lacks events", ""},
 		"two clusters":       {func(l *layout) { l.reports[1].Foreign = []foreignReport{{Name: "x", Listed: true}} }, "node x is listed", ""},
 		"moving":             {func(l *layout) { l.parts[0].Replicas, l.reports[2].Free = []string{"a", "b", "d"}, 1<<30 }, "", "copying partition 0 to node d"},
@@ -95,5 +96,23 @@ func TestASplitsPlanGivesEachNodeItsShare(t *testing.T) {
 	uneven := func(n protocol.SplitNode) bool { return n.Leads != 1 || n.Replicas != 3 || n.StoredBytes != 150<<20 }
 	if err != nil || result.Moves != 3 || result.MoveBytes != 150<<20 || len(result.Nodes) != 4 || slices.ContainsFunc(result.Nodes, uneven) {
 		t.Errorf("got %+v and %v, want 3 moves, and 150 MiB in 3 replicas on each node", result, err)
+	}
+}
+
+func TestASplitWaitsOnlyForAPreferredLeaderThatIsSound(t *testing.T) {
+	for _, c := range []struct {
+		preferred report
+		want      string
+	}{
+		{report{Node: "b"}, "transferring leadership of partition 1 to node b"},
+		{report{Node: "b", NoRoom: true}, ""},
+		{report{Node: "b", StalledFor: stallHandOver}, ""},
+		{report{Node: "b", Throttled: true}, ""},
+	} {
+		l := testLayout()
+		l.nodes, l.parts[1].Replicas, l.reports[1] = l.nodes[:3], []string{"b", "a", "c"}, c.preferred
+		if got := l.pendingCleanup(); got != c.want {
+			t.Errorf("%+v: got %q, want %q", c.preferred, got, c.want)
+		}
 	}
 }
