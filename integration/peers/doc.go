@@ -1,5 +1,6 @@
 // Package peers compares pushd with other servers, in one run on one machine, and
-// writes the results to the guide's page of benchmarks, and the details to README.md:
+// writes the results to the guide's page of benchmarks, the details to README.md,
+// and the conditions of each run to ../bench/README.md:
 //
 //	make compare               all of it, in about 40 minutes
 //	make compare ONLY=Publish  one benchmark

@@ -59,7 +59,7 @@ func BenchmarkFleet(b *testing.B) {
 	f.printMemory("storage nodes", f.storage.memory(b), emptyStorage)
 	f.printf("| kernel memory per socket, at each end | %.1f KiB |\n", float64(slabBytes(b)-kernel)/1024/float64(2*f.sockets))
 	f.measureRecovery()
-	fmt.Printf("\n%s.\n", environment())
+	fmt.Printf("\n%s.\n", machine())
 	if f.sockets == publishedFleet && !b.Failed() {
 		storeSection(b, fleetSection, f.table.String()+"\nOne run.\n")
 	}

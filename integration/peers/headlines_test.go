@@ -1,18 +1,17 @@
 package peers
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
 
 const headlinesSection = "headlines"
 
-// headline is a row of the table that the README and the page of benchmarks begin with.
+// headline is a row of the README's table, and a bar in the picture on the page of benchmarks.
 type headline struct {
 	label      string
 	table, row string // where it was measured
-	more       bool   // more is better
+	more       bool   // a rate: more is better
 }
 
 var headlines = []headline{
@@ -47,21 +46,31 @@ func (h headline) cells(tables []written) (cells []string) {
 		}
 		cells = append(cells, cell)
 	}
-	first, _, _ := strings.Cut(rows[r][len(rows[r])-1], ";")
-	return append(cells, first)
+	return append(cells, h.firstRatio(rows[0], rows[r]))
+}
+
+// firstRatio returns a row's first ratio, in words that need no table.
+func (h headline) firstRatio(heads, row []string) string {
+	text := row[len(row)-1]
+	if i := slices.IndexFunc(heads, func(head string) bool { return strings.HasPrefix(head, versusPrefix) }); i >= 0 {
+		text = withServer(row[i], strings.TrimPrefix(heads[i], versusPrefix))
+	}
+	if h.more {
+		text = strings.Replace(text, "more than", "the rate of", 1)
+	}
+	return strings.Replace(text, jetStreamAlways, "JetStream with `sync_interval: always`", 1)
 }
 
 func headlinesMarkdown(tables []written) string {
-	var b strings.Builder
-	b.WriteString("| Measurement |")
+	heads := []string{"Measurement"}
 	for _, names := range headlineServers {
-		fmt.Fprintf(&b, " %s |", names[0])
+		heads = append(heads, names[0])
 	}
-	fmt.Fprintf(&b, " Ratio |\n|---|%s---|\n", strings.Repeat("---|", len(headlineServers)))
+	var rows [][]string
 	for _, h := range headlines {
 		if cells := h.cells(tables); cells != nil {
-			fmt.Fprintf(&b, "| %s | %s |\n", h.label, strings.Join(cells, " | "))
+			rows = append(rows, append([]string{h.label}, cells...))
 		}
 	}
-	return b.String()
+	return markdownTable(append(heads, ratioHead), rows)
 }

@@ -59,8 +59,10 @@ const (
 	snapshotPause = 250 * time.Millisecond
 )
 
+const disturbancesPrefix = "longest bare sync "
+
 func (d disturbances) String() string {
-	return fmt.Sprintf("longest bare sync %s ms, snapshots %d", figure(d.longestSync.Seconds()*1e3), d.snapshots)
+	return disturbancesPrefix + fmt.Sprintf("%s ms, snapshots %d", figure(d.longestSync.Seconds()*1e3), d.snapshots)
 }
 
 // watch adds what happens during a workload to the disk of a directory, and to some nodes.

@@ -52,6 +52,9 @@ func runOverloads(b *testing.B, section string, workloads []overload) {
 			}
 			current[o.title] = medianResults(currentRuns)
 			if stored { // at once, so that a later failure loses nothing
+				if fileOf(b, section) == page {
+					current[o.title] = moveDisturbances(b, o.title, current[o.title])
+				}
 				storeSection(b, section, current.markdown(workloads)+fmt.Sprintf("\nEach row is the median of %d runs.\n", rounds(b)))
 			}
 		})

@@ -1,9 +1,12 @@
 package peers
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestAPartialRunKeepsTheOtherOverloads(t *testing.T) {
@@ -34,10 +37,8 @@ func TestTheHeadlinesAndTheirPictureAgreeWithTheTables(t *testing.T) {
 			t.Errorf("the table %s has no row %q", h.table, h.row)
 		}
 	}
-	for _, file := range []string{readme, page} {
-		if want := headlinesMarkdown(tables); !strings.Contains(readFile(t, file), want) {
-			t.Errorf("%s does not have\n%s", file, want)
-		}
+	if want := headlinesMarkdown(tables); !strings.Contains(readFile(t, readme), want) {
+		t.Errorf("%s does not have\n%s", readme, want)
 	}
 	if readFile(t, picture) != draw(tables) {
 		t.Errorf("%s does not show the headlines", picture)
@@ -46,7 +47,7 @@ func TestTheHeadlinesAndTheirPictureAgreeWithTheTables(t *testing.T) {
 
 func TestARatioSaysItsDirection(t *testing.T) {
 	for ratio, want := range map[float64]string{0.09: "11× less than Nchan", 1.02: "the same as Nchan", 0.98: "the same as Nchan", 2.5: "2.5× more than Nchan"} {
-		if got := ratioText(ratio, nchanName); got != want {
+		if got := withServer(ratioText(ratio), nchanName); got != want {
 			t.Errorf("%v: got %q, want %q", ratio, got, want)
 		}
 	}
@@ -60,5 +61,74 @@ func TestEachRowOfAnOverloadIsTheMedianOfItsRuns(t *testing.T) {
 	})
 	if want := []result{{"p99", "91 ms"}, {"back", "15,000 after 25 s"}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestEachComparedServerHasAColumnOfRatios(t *testing.T) {
+	cpu := newTable("any", "µs")
+	cpu.against = []string{"A", "B"}
+	cpu.add("poll", pushdName, 10)
+	cpu.add("poll", "A", 20)
+	cpu.add("post", pushdName, 10)
+	cpu.add("post", "B", 10)
+	want := `| µs | pushd | A | B | pushd vs. A | pushd vs. B |
+|---|---|---|---|---|---|
+| poll | 10 | 20 | – | 2.0× less | – |
+| post | 10 | – | 10 | – | the same |
+`
+	if got := cpu.markdown(); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestThePageNamesTheMachinesOfTheRuns(t *testing.T) {
+	if want := environmentMarkdown(t, rowsOf(t, notes, runsSection)[1:]); !strings.Contains(readFile(t, page), want) {
+		t.Errorf("%s does not have\n%s", page, want)
+	}
+}
+
+func TestARunOnAnotherMachineNamesItsTables(t *testing.T) {
+	got := environmentMarkdown(t, [][]string{{"a", "10 May 2027", "Xeon"}, {"b", "1 June 2027", "EPYC"}, {"c", "9 May 2027", "Xeon"}})
+	if want := "Measured from 9 May 2027 to 10 May 2027, Xeon: a, c.\n\nMeasured on 1 June 2027, EPYC: b.\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// useCopies makes a test write to copies of the files that a run changes.
+func useCopies(t *testing.T) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "integration", "peers")
+	for _, file := range []string{page, readme, details, notes} {
+		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, file)), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		writeFile(t, filepath.Join(dir, file), readFile(t, file))
+	}
+	t.Chdir(dir)
+}
+
+func TestDisturbancesGoToTheNotesInsteadOfThePage(t *testing.T) {
+	useCopies(t)
+	before := len(rowsOf(t, notes, disturbancesSection))
+	latency := newTable("synced", "a table")
+	latency.add("p99", pushdName, 10)
+	for snapshots := range 2 { // the second run replaces the first one's notes
+		latency.noise = disturbances{38 * time.Millisecond, snapshots}
+		latency.store(t)
+		got := moveDisturbances(t, "a workload", []result{{"p99", "79 ms (" + latency.noise.String() + ")"}, {"elections", "0"}})
+		if want := []result{{"p99", "79 ms"}, {"elections", "0"}}; !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	if strings.Contains(readFile(t, page), disturbancesPrefix) {
+		t.Error("got disturbances in the page, want none")
+	}
+	if got := len(rowsOf(t, notes, disturbancesSection)); got != before+2 {
+		t.Errorf("got %d rows of notes, want %d", got, before+2)
+	}
+	for _, key := range []string{"a table | pushd's rounds", "a workload | p99"} {
+		if want := key + " | longest bare sync 38 ms, snapshots 1 |"; !strings.Contains(readFile(t, notes), want) {
+			t.Errorf("the notes do not have %q", want)
+		}
 	}
 }

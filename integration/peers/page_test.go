@@ -1,13 +1,13 @@
 package peers
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 const (
@@ -15,7 +15,8 @@ const (
 	page    = root + "cmd/pushd/docs/benchmarks.md"
 	picture = root + "cmd/pushd/docs/benchmarks.svg"
 	readme  = root + "README.md"
-	details = "README.md" // has the tables that only contributors need
+	details = "README.md"          // has the tables that only contributors need
+	notes   = "../bench/README.md" // has the date and machine of each table, and what disturbed the page's latencies
 )
 
 // place is where a table stands in the page.
@@ -24,9 +25,23 @@ var place = regexp.MustCompile(`(?s)<!-- compare/([a-z-]+) -->\n(.*?)<!-- /compa
 // write puts the table into its place in the page or the details, and updates the headlines and their picture.
 func (t *table) write(b *testing.B) {
 	b.Helper()
-	writeSection(b, t.name, t.markdown()+t.footer())
+	fmt.Printf("\n%s", t.markdown()+t.footer())
+	if sizePercent(b) == 100 {
+		t.store(b)
+	}
 	t.printSetups()
 	t.compareBuilds(b)
+}
+
+// store is the part of write that changes files. The disturbances of a table in the page go to the notes.
+func (t *table) store(b testing.TB) {
+	b.Helper()
+	stored := *t
+	if t.noise != (disturbances{}) && fileOf(b, t.name) == page {
+		storeNotes(b, disturbancesSection, t.unit, []string{"pushd's rounds", t.noise.String()})
+		stored.noise = disturbances{}
+	}
+	storeSection(b, t.name, stored.markdown()+stored.footer())
 }
 
 // footer says how the figures vary.
@@ -47,17 +62,12 @@ func writeSection(b *testing.B, name, markdown string) {
 }
 
 // storeSection is writeSection without the printing.
-func storeSection(b *testing.B, name, markdown string) {
+func storeSection(b testing.TB, name, markdown string) {
 	b.Helper()
-	measured := "Measured on " + environment() + ".\n"
-	if flag.Lookup("test.bench").Value.String() == "." {
-		replaceSection(b, page, "environment", measured)
-	} else { // a partial run must not put its machine's name on the other tables
-		markdown += "\n" + measured
-	}
 	replaceSection(b, fileOf(b, name), name, markdown)
+	storeNotes(b, runsSection, name, []string{time.Now().UTC().Format(dateLayout), machine()})
+	replaceSection(b, page, "environment", environmentMarkdown(b, rowsOf(b, notes, runsSection)[1:]))
 	tables := readTables(readFile(b, page))
-	replaceSection(b, page, headlinesSection, headlinesMarkdown(tables))
 	replaceSection(b, readme, headlinesSection, headlinesMarkdown(tables))
 	writeFile(b, picture, draw(tables))
 }
@@ -71,7 +81,7 @@ func fileOf(b testing.TB, section string) string {
 	return page
 }
 
-func replaceSection(b *testing.B, file, name, markdown string) {
+func replaceSection(b testing.TB, file, name, markdown string) {
 	b.Helper()
 	found := false
 	text := place.ReplaceAllStringFunc(readFile(b, file), func(old string) string {
@@ -106,6 +116,15 @@ func readTables(text string) (tables []written) {
 	return tables
 }
 
+func markdownTable(heads []string, rows [][]string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "| %s |\n|%s\n", strings.Join(heads, " | "), strings.Repeat("---|", len(heads)))
+	for _, row := range rows {
+		fmt.Fprintf(&b, "| %s |\n", strings.Join(row, " | "))
+	}
+	return b.String()
+}
+
 func readFile(b testing.TB, name string) string {
 	b.Helper()
 	text, err := os.ReadFile(name)
@@ -115,7 +134,7 @@ func readFile(b testing.TB, name string) string {
 	return string(text)
 }
 
-func writeFile(b *testing.B, name, text string) {
+func writeFile(b testing.TB, name, text string) {
 	b.Helper()
 	if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
 		b.Fatal(err)

@@ -19,7 +19,7 @@ const (
 )
 
 const pictureHead = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-labelledby="title" font-family="system-ui, sans-serif" font-size="13">
-  <title id="title">How many times better or worse pushd is than another server, in each row of the table</title>
+  <title id="title">How many times better or worse pushd is than another server, in the main measurements</title>
   <style>
     text { fill: #1f2937; }
     .scale { fill: #4b5563; font-size: 12px; text-anchor: middle; }
@@ -36,8 +36,8 @@ const pictureHead = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d"
   </style>
 `
 
-// ratio is what [ratioText] returns, unless the servers are equal.
-var ratio = regexp.MustCompile(`^([0-9.,]+)× (more|less) than `)
+// ratio is what [headline.firstRatio] returns, unless the servers are equal.
+var ratio = regexp.MustCompile(`^([0-9.,]+)× (more|less|the rate) `)
 
 // draw draws the ratios of the headlines as bars, on a logarithmic scale: to the right where pushd is better, and to
 // the left where it is worse.
@@ -61,7 +61,7 @@ func draw(tables []written) string {
 func (h headline) drawBar(body *strings.Builder, y int, text string) {
 	length, better := 0.0, true
 	if m := ratio.FindStringSubmatch(text); m != nil {
-		length, better = math.Log10(numbersIn(m[1])[0])*decadeWidth, (m[2] == "more") == h.more
+		length, better = math.Log10(numbersIn(m[1])[0])*decadeWidth, (m[2] != "less") == h.more
 	}
 	class, left := "better", float64(evenX)
 	if !better {
@@ -70,7 +70,7 @@ func (h headline) drawBar(body *strings.Builder, y int, text string) {
 	}
 	fmt.Fprintf(body, "  <text x=\"8\" y=\"%d\">%s</text>", y, escape(h.label))
 	fmt.Fprintf(body, "<rect class=\"%s\" x=\"%.0f\" y=\"%d\" width=\"%.0f\" height=\"%d\" rx=\"2\"/>", class, left, y-barHeight+2, length, barHeight)
-	fmt.Fprintf(body, "<text x=\"%.0f\" y=\"%d\">%s</text>\n", left+length+6, y, escape(text))
+	fmt.Fprintf(body, "<text x=\"%.0f\" y=\"%d\">%s</text>\n", left+length+6, y, escape(strings.ReplaceAll(text, "`", "")))
 }
 
 func escape(text string) string {

@@ -96,24 +96,35 @@ func median(rounds []float64) float64 {
 	return slices.Sorted(slices.Values(rounds))[len(rounds)/2]
 }
 
+// The heads of the columns of ratios.
+const (
+	versusPrefix = "pushd vs. " // before the other server's name
+	ratioHead    = "Ratio"      // each cell names the best other server
+)
+
 // markdown is the table as it stands in the page.
 func (t *table) markdown() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "| %s | %s | Ratio |\n|---|%s---|\n", t.unit, strings.Join(t.servers, " | "), strings.Repeat("---|", len(t.servers)))
-	for _, load := range t.loads {
-		fmt.Fprintf(&b, "| %s |", load)
-		for _, s := range t.servers {
-			fmt.Fprintf(&b, " %s |", figure(t.median(load, s)))
-		}
-		fmt.Fprintf(&b, " %s |\n", t.ratios(load))
+	heads := append([]string{t.unit}, t.servers...)
+	for _, other := range t.compared() {
+		heads = append(heads, versusPrefix+other)
 	}
-	return b.String()
+	if t.compared() == nil {
+		heads = append(heads, ratioHead)
+	}
+	var rows [][]string
+	for _, load := range t.loads {
+		row := []string{load}
+		for _, s := range t.servers {
+			row = append(row, figure(t.median(load, s)))
+		}
+		rows = append(rows, append(row, t.ratios(load)...))
+	}
+	return markdownTable(heads, rows)
 }
 
-// environment names the date, the machine and the Go version.
-func environment() string {
-	return fmt.Sprintf("%s, %s, %d cores, %s",
-		time.Now().UTC().Format("2 January 2006"), processor(), runtime.NumCPU(), strings.Replace(runtime.Version(), "go", "Go ", 1))
+// machine names the processor and the Go version.
+func machine() string {
+	return fmt.Sprintf("%s, %d cores, %s", processor(), runtime.NumCPU(), strings.Replace(runtime.Version(), "go", "Go ", 1))
 }
 
 // count is the number of rounds.
@@ -132,32 +143,52 @@ func (t *table) spread() float64 {
 	return far[len(far)/2]
 }
 
-// ratios compares pushd's figure with those of others.
-func (t *table) ratios(load string) string {
-	against := t.against
-	if against == nil {
-		against = []string{t.best(load)}
+// compared returns the servers that have a column of ratios, or nil if each row is compared with its best.
+func (t *table) compared() []string {
+	if len(t.servers) == 2 {
+		return t.servers[1:]
 	}
-	var list []string
-	for _, other := range against {
-		if t.median(load, other) == 0 {
-			continue
-		}
-		list = append(list, ratioText(t.median(load, t.servers[0])/t.median(load, other), other))
-	}
-	return strings.Join(list, "; ")
+	return t.against
 }
 
-// ratioText states a ratio with its direction, as in "11× less than Nchan".
-func ratioText(ratio float64, other string) string {
+// ratios returns the cells that compare pushd's figure with those of others.
+func (t *table) ratios(load string) (cells []string) {
+	to := func(other string) string {
+		if t.median(load, other) == 0 {
+			return figure(0)
+		}
+		return ratioText(t.median(load, t.servers[0]) / t.median(load, other))
+	}
+	if t.compared() == nil {
+		return []string{withServer(to(t.best(load)), t.best(load))}
+	}
+	for _, other := range t.compared() {
+		cells = append(cells, to(other))
+	}
+	return cells
+}
+
+// ratioText states a ratio with its direction, as in "11× less".
+func ratioText(ratio float64) string {
 	times, direction := ratio, "more"
 	if ratio < 1 {
 		times, direction = 1/ratio, "less"
 	}
 	if figure(times) == figure(1) {
-		return "the same as " + other
+		return "the same"
 	}
-	return fmt.Sprintf("%s× %s than %s", figure(times), direction, other)
+	return fmt.Sprintf("%s× %s", figure(times), direction)
+}
+
+// withServer completes a [ratioText], as in "11× less than Nchan".
+func withServer(text, other string) string {
+	switch text {
+	case figure(0):
+		return text
+	case ratioText(1):
+		return text + " as " + other
+	}
+	return text + " than " + other
 }
 
 // best is the best of the others.

@@ -1,0 +1,90 @@
+package peers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// The sections of the notes. The first cell of a row is its key.
+const (
+	runsSection         = "runs"         // table, date, machine
+	disturbancesSection = "disturbances" // workload, measurement, disturbances
+)
+
+const dateLayout = "2 January 2006"
+
+// rowsOf returns a table's cells, with the heads.
+func rowsOf(b testing.TB, file, section string) [][]string {
+	b.Helper()
+	for _, t := range readTables(readFile(b, file)) {
+		if t.name == section {
+			return t.rows
+		}
+	}
+	b.Fatalf("%s has no table %s", file, section)
+	return nil
+}
+
+// storeNotes replaces the rows of one key in a table of the notes.
+func storeNotes(b testing.TB, section, key string, rows ...[]string) {
+	b.Helper()
+	old := rowsOf(b, notes, section)
+	all := slices.DeleteFunc(old[1:], func(row []string) bool { return row[0] == key })
+	for _, row := range rows {
+		all = append(all, append([]string{key}, row...))
+	}
+	slices.SortStableFunc(all, func(x, y []string) int { return strings.Compare(x[0], y[0]) })
+	replaceSection(b, notes, section, markdownTable(old[0], all))
+}
+
+// moveDisturbances stores those of a workload's results in the notes, and returns the bare results.
+func moveDisturbances(b testing.TB, workload string, results []result) (bare []result) {
+	b.Helper()
+	var rows [][]string
+	for _, r := range results {
+		value, rest, found := strings.Cut(r.value, " ("+disturbancesPrefix)
+		if found {
+			rows = append(rows, []string{r.label, disturbancesPrefix + strings.TrimSuffix(rest, ")")})
+		}
+		bare = append(bare, result{r.label, value})
+	}
+	storeNotes(b, disturbancesSection, workload, rows...)
+	return bare
+}
+
+// environmentMarkdown names each machine of the runs once. If there are several, it also names their tables.
+func environmentMarkdown(b testing.TB, runs [][]string) string {
+	b.Helper()
+	var machines, paragraphs []string
+	tables, dates := map[string][]string{}, map[string][]time.Time{}
+	for _, run := range runs {
+		date, err := time.Parse(dateLayout, run[1])
+		if err != nil {
+			b.Fatal(err)
+		}
+		m := run[2]
+		if tables[m] == nil {
+			machines = append(machines, m)
+		}
+		tables[m], dates[m] = append(tables[m], run[0]), append(dates[m], date)
+	}
+	for _, m := range machines {
+		text := fmt.Sprintf("Measured %s, %s", dateRange(dates[m]), m)
+		if len(machines) > 1 {
+			text += ": " + strings.Join(tables[m], ", ")
+		}
+		paragraphs = append(paragraphs, text+".\n")
+	}
+	return strings.Join(paragraphs, "\n")
+}
+
+func dateRange(dates []time.Time) string {
+	first, last := slices.MinFunc(dates, time.Time.Compare), slices.MaxFunc(dates, time.Time.Compare)
+	if first.Equal(last) {
+		return "on " + first.Format(dateLayout)
+	}
+	return fmt.Sprintf("from %s to %s", first.Format(dateLayout), last.Format(dateLayout))
+}
