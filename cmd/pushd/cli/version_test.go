@@ -44,8 +44,9 @@ func TestTheNpmPackageAndTheReleaseNotesHaveTheReleaseNumber(t *testing.T) {
 			t.Errorf("%s: got version %q (%v), want %s", name, npm.Version, err, release)
 		}
 	}
-	notes, err := os.ReadFile("../docs/release-notes.md")
-	if row := "\n| " + release + " |"; err != nil || !strings.Contains(string(notes), row) {
-		t.Errorf("release-notes.md: got no row for %s (%v), want one in the table of versions", release, err)
+	for page, want := range map[string]string{"release-notes.md": "\n## " + release + "\n", "upgrades-older.md": "\n| " + release + " |"} {
+		if text, err := os.ReadFile("../docs/" + page); err != nil || !strings.Contains(string(text), want) {
+			t.Errorf("%s: got no %q (%v), want the release's number", page, want, err)
+		}
 	}
 }

@@ -27,13 +27,13 @@ func TestReleasesAreNamedByNumber(t *testing.T) {
 	versionRow := regexp.MustCompile(`(?m)^\| \[?\d+\.\d+.*$`)
 	code := regexp.MustCompile("(?ms)^```.*?^```$")
 	for name, text := range writtenPages(t) {
-		if name == "release-notes" {
+		if name == "upgrades-older" {
 			text = versionRow.ReplaceAllString(text, "")
 		}
 		for _, word := range hash.FindAllString(code.ReplaceAllString(text, ""), -1) {
 			// The hash of 0.2 has no letter.
 			if strings.ContainsAny(word, "0123456789") && strings.ContainsAny(word, "abcdef") || word == "8493560" {
-				t.Errorf("%s.md: got the commit hash %s, want a version number; only the table in release-notes.md has hashes", name, word)
+				t.Errorf("%s.md: got the commit hash %s, want a version number; only the table in upgrades-older.md has hashes", name, word)
 			}
 		}
 	}
