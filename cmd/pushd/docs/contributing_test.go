@@ -7,7 +7,11 @@ import (
 )
 
 func TestThePathsOnTheContributingPageExist(t *testing.T) {
-	paths := regexp.MustCompile("`((?:broker|cluster|cmd|edge|integration|internal|protocol|raftstore)/[^`]*)`").FindAllStringSubmatch(read("contributing"), -1)
+	walks, err := os.ReadFile("../DESIGN.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	paths := regexp.MustCompile("`((?:broker|cluster|cmd|edge|integration|internal|protocol|raftstore)/[^`]*)`").FindAllStringSubmatch(read("contributing")+string(walks), -1)
 	if len(paths) == 0 {
 		t.Fatal("got no paths, want those of the layout and the walks")
 	}
