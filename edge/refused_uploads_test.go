@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/http/httptrace"
 	"slices"
 	"strings"
@@ -172,6 +173,18 @@ func TestEveryRefusalOfAnUploadIsTheSameOnEachEngineAndPrecedesTheBody(t *testin
 					t.Errorf("%s: got the response after %v, and a 100 before it: %v; want it at once", got.what, got.took, got.continued)
 				}
 			}
+		}
+	})
+}
+
+func TestAProgramsOwnHTTP2ServerReadsARefusedBodyFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, body := engine{http2: true}.newSite(t), strings.NewReader("event")
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, uploadPath, body)
+		r.ProtoMajor = 2
+		s.ServeHTTP(w, r)
+		if w.Code != http.StatusUnauthorized || body.Len() > 0 {
+			t.Errorf("got status %d with %d bytes unread, want 401 and none", w.Code, body.Len())
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/internal/admission"
+	"github.com/pushd/pushd/edge/internal/httpconn"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/protocol"
 )
@@ -73,11 +74,11 @@ func (b *unverifiedBody) SenderVerified() {
 // dropBody discards the body of a request that net/http serves, before its refusal. That keeps a stream open, for
 // anybody who asks. A loop needs none of this: it sends the response at once, and discards the body afterwards.
 func (s *Server) dropBody(w http.ResponseWriter, r *http.Request) {
-	stream, ok := w.(*meteredStream)
-	if !ok {
+	if httpconn.Owns(w) {
 		return
 	}
-	if r.ContentLength != 0 {
+	stream, metered := w.(*meteredStream) // not in a program's own server
+	if metered && r.ContentLength != 0 {
 		stream.refund()
 		hold := s.loops.Memory.Unverified.Hold(func() { _ = stream.Close() })
 		defer hold.Release()

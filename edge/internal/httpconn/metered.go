@@ -18,6 +18,12 @@ type meteredResponse struct {
 	refusal error // the response is incomplete, and must not be sent
 }
 
+// Owns reports whether w is the writer that a loop has passed to its handler.
+func Owns(w http.ResponseWriter) bool {
+	_, ok := w.(*meteredResponse)
+	return ok
+}
+
 // Write judges a response by its declared length, because some handlers write in pieces.
 func (w *meteredResponse) Write(b []byte) (int, error) {
 	declared, _ := strconv.Atoi(w.Fields.Get("Content-Length")) // 0 if there is none
