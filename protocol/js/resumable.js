@@ -276,6 +276,7 @@ function textOf({ offset, id, type, data, end }, numbered, topic) {
   if (numbered && !id.endsWith(`.${offset}`)) {
     throw failure(`the stream ${topic} has lost a chunk or has a second writer: its first id ends with .1, but event ${offset} has the id ${JSON.stringify(id)}`);
   }
+  if (offset === 1 && type !== "start" && !numbered) throw failure(`the stream ${topic} has no start event; its topic may have been deleted while it was written`);
   if (type === "start" && offset !== 1) throw failure(`the stream ${topic} starts again at event ${offset}; give each stream a new topic`);
   if (type === "start" || type === "heartbeat") return "";
   if (typeof data !== "string") throw failure(`event ${offset} of the stream ${topic} is not a string; publish each chunk as text or as a JSON string`);

@@ -174,6 +174,8 @@ class Transcript:
             return None  # anyone may stop a stream, so its id has no number
         if self._numbered and not event.id.endswith(f".{event.offset}"):
             return f"has lost a chunk or has a second writer: event {event.offset} has the id {event.id!r}"
+        if event.offset == 1 and event.type != "start" and not self._numbered:
+            return "has no start event; its topic may have been deleted while it was written"
         if event.type == "start" and event.offset != 1:
             return f"starts again at event {event.offset}; give each stream a new topic"
         if event.type not in ("start", "heartbeat") and not isinstance(event.data, str):

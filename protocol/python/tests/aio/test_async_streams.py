@@ -168,7 +168,8 @@ class Reading(AsyncCase):
 
     async def test_half_a_surrogate_pair_is_replaced(self):
         texts = ["\ude00a\ud83d", "b\ud83d"]
-        stream = events(*(envelope(n, data=text) for n, text in enumerate(texts, 1)), envelope(3, end=True))
+        chunks = [envelope(n, id=f"w.{n}", data=text) for n, text in enumerate(texts, 2)]
+        stream = events(START, *chunks, envelope(4, end=True))
         self.assertEqual(await text_of(self.read(stream)), ("\ufffda\ufffdb\ufffd", None))
 
     async def test_a_stream_is_unknown_only_on_a_current_node(self):

@@ -94,6 +94,7 @@ class Python(StreamCase):
         self.assertEqual(await text_of(self.read(silence=0.1)), ("", "stream_stalled"))
 
     async def test_a_deleted_stream_is_gone(self):
+        await self.pushd.publish(self.topic, "", type="start")
         await self.pushd.publish(self.topic, "a")
         reader = self.read()
         await anext(reader)
