@@ -60,3 +60,7 @@ func (s site) outages() []nemesis.Outage {
 		firewall("large packets dropped", `in iifname "peers" meta length > 1400 drop`),
 	)
 }
+
+// Freeze returns once the process has stopped. If it still served a publish, the check of the truth would spend its whole
+// deadline on further requests to it.
+func (s site) Freeze(i int) { s.nodes[i].Freeze() }
