@@ -84,6 +84,9 @@ func (p *groupTransport) install(conn *idleTimeoutConn, id string, to route, q *
 	if err := parseAnswer(f, header(id), a); err != nil {
 		return err
 	}
+	if a.Success {
+		p.installed(id, q)
+	}
 	return p.ignoreFormer(id, q.Term, a.Term)
 }
 

@@ -142,7 +142,7 @@ func (g *Group) awaitQuorumWithout(ctx context.Context, id string) error {
 		if !g.IsLeader() {
 			return cmp.Or(g.refuse(ctx), ErrNotLeader)
 		}
-		if g.LastIndex() == index { // a follower that has received a snapshot confirms nothing before the next entry
+		if g.LastIndex() == index { // without a new entry, a follower that has refused one waits for CommitTimeout
 			if err := g.Barrier(ctx); err != nil {
 				return err
 			}

@@ -83,6 +83,17 @@ func (p *groupTransport) answered(id string, q *raft.AppendEntriesRequest, a *ra
 	}
 }
 
+// installed notes that a follower has stored and restored a snapshot. In an idle group, no entry may follow it.
+func (p *groupTransport) installed(id string, q *raft.InstallSnapshotRequest) {
+	p.lead.mu.Lock()
+	defer p.lead.mu.Unlock()
+	f := p.lead.followerIn(q.Term, id)
+	if f != nil {
+		f.Acked = max(f.Acked, q.LastLogIndex)
+		f.told = max(f.told, q.LastLogIndex)
+	}
+}
+
 // followerIsBack tells a follower that is back what is committed, even if it gets no entries now.
 func (p *groupTransport) followerIsBack(f *follower, term uint64) {
 	p.lead.mu.Lock()
