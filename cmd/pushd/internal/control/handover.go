@@ -63,7 +63,8 @@ func (n *Controller) remaining(g *raftstore.Group, voters []string) []string {
 	})
 }
 
-// askFitness returns the readings of this node and some others. One that responds late keeps its last reading.
+// askFitness returns the readings of this node and some others. One that responds late counts as slow if it was so before,
+// and otherwise as sound.
 func (n *Controller) askFitness(ctx context.Context, ids []string) map[string]reading {
 	var nodes []cluster.Node
 	for _, id := range ids {
