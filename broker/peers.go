@@ -83,7 +83,7 @@ func newLeaders(b *Broker) *leaders.Set {
 	return leaders.New(leaders.Options{
 		Self: b.options.Self, Catalog: b.catalog.Load,
 		Log: func(partition uint16) leaders.Log {
-			if log := b.logOf(partition); log != nil {
+			if log := b.logOf(partition); log != nil && !isDetached(log) {
 				return log
 			}
 			return nil
@@ -100,6 +100,13 @@ func newLeaders(b *Broker) *leaders.Set {
 		},
 		Go: func(f func(ctx context.Context)) bool { return b.spawn(func() { f(b.running) }) },
 	})
+}
+
+// isDetached reports whether a log is outside its group, so that no leader will contact it. Its node then finds the leader as
+// a node without a replica does.
+func isDetached(log Log) bool {
+	member, ok := log.(interface{ Detached() bool })
+	return ok && member.Detached()
 }
 
 // call is [Peers].Call, but also works on a node without peers.

@@ -149,6 +149,15 @@ func (r *replica) Leader() (node string, known bool) {
 	return node, known
 }
 
+// Detached reports whether the replica knows no leader because it has yet to be added to its group, or was removed.
+func (r *replica) Detached() bool {
+	if _, known := r.Group.Leader(); known {
+		return false
+	}
+	_, member := votesOf(r.Group)[r.self]
+	return !member
+}
+
 // Current reports whether this node may serve readers of the partition: the
 // replica votes and has caught up since it was opened.
 func (r *replica) Current() bool {

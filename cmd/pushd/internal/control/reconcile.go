@@ -89,7 +89,7 @@ func (n *Controller) catchUp(ctx context.Context) (lacking bool) {
 	}
 	var wg sync.WaitGroup
 	for _, p := range n.broker.CaughtUp(ctx, since) {
-		if r, ok := n.groups.get(p); ok {
+		if r, ok := n.groups.get(p); ok && !r.Detached() {
 			wg.Go(func() { r.admit(ctx, n.broker, p) })
 		}
 	}
