@@ -148,7 +148,7 @@ func openSnapshots(fsys disk.FS, root, dir string, saved func(uint64)) (*snapsho
 	}
 	for _, e := range entries {
 		// The tar of macOS adds a hidden file ._NAME beside each file. Any other name may be that of a renamed manifest.
-		if !strings.HasSuffix(e.Name(), manifestSuffix) || strings.HasPrefix(e.Name(), ".") {
+		if !strings.HasSuffix(e.Name(), manifestSuffix) || strings.HasPrefix(e.Name(), "._") {
 			continue
 		}
 		m, err := s.read(e.Name())

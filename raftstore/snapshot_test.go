@@ -96,18 +96,22 @@ func TestOnlyAHiddenFileIsNotTakenForAManifest(t *testing.T) {
 
 // A tool that copies files may rename one. Ignoring it would remove the snapshot as an unfinished one.
 func TestARenamedManifestIsRefusedAndKept(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		_, n, _ := snapshotted(t)
-		s := n.groups[1].snapshots
-		base := filepath.Join(s.dir, s.newest().ID)
-		err := os.Rename(base+manifestSuffix, base+" (1)"+manifestSuffix)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = openSnapshots(s.fs, s.root, s.dir, nil)
-		kept, _ := filepath.Glob(base + "*")
-		if !errors.Is(err, ErrDamaged) || len(kept) != 2 {
-			t.Errorf("got %v and the files %q, want a refusal, the manifest and the state", err, kept)
-		}
-	})
+	for _, name := range []struct{ prefix, suffix string }{{"", " (1)"}, {".", ""}} {
+		t.Run(name.prefix+"ID"+name.suffix, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				_, n, _ := snapshotted(t)
+				s := n.groups[1].snapshots
+				id := s.newest().ID
+				err := os.Rename(filepath.Join(s.dir, id+manifestSuffix), filepath.Join(s.dir, name.prefix+id+name.suffix+manifestSuffix))
+				if err != nil {
+					t.Fatal(err)
+				}
+				_, err = openSnapshots(s.fs, s.root, s.dir, nil)
+				kept, _ := filepath.Glob(filepath.Join(s.dir, "*"+id+"*"))
+				if !errors.Is(err, ErrDamaged) || len(kept) != 2 {
+					t.Errorf("got %v and the files %q, want a refusal, the manifest and the state", err, kept)
+				}
+			})
+		})
+	}
 }
