@@ -14,7 +14,7 @@ import (
 	"github.com/pushd/pushd/protocol/client"
 )
 
-// With PUSHD_SCREENSHOTS, this test first fills the charts for 15 minutes, and then saves the guide's console.png.
+// With PUSHD_SCREENSHOTS, this test first fills the charts for 16 minutes, and then saves the guide's console.png.
 func TestTheConsoleLooksAsPictured(t *testing.T) {
 	t.Parallel()
 	b, nodes := browser.Start(t), harness.StartCluster(t, 3)
@@ -29,12 +29,14 @@ func TestTheConsoleLooksAsPictured(t *testing.T) {
 			}
 		}()
 	}
-	load := harness.NewLoad(t)
-	load.Publish("orders.eu", 1, publishInWaves(t, harness.NewTestClient(t, nodes, 0)))
-	load.WaitFor(20)
+	rate, filling := 10.0, time.Duration(0)
 	if os.Getenv("PUSHD_SCREENSHOTS") != "" {
-		time.Sleep(15 * time.Minute)
+		rate, filling = 200, 16*time.Minute
 	}
+	load := harness.NewLoad(t)
+	load.Publish("orders.eu", 1, publishInWaves(t, harness.NewTestClient(t, nodes, 0), rate))
+	load.WaitFor(20)
+	time.Sleep(filling)
 	u := openConsole(t, b, nodes[0], nodes[1])
 	u.sees("Healthy. 3 nodes, 3 partitions with 3 replicas each.", "Throughput", "Publish latency", "Nodes and partitions")
 	u.run(`document.body.style.zoom = "85%"`) // so that the nodes fit
@@ -42,11 +44,11 @@ func TestTheConsoleLooksAsPictured(t *testing.T) {
 	u.visits("topics/orders.eu", "live", fmt.Sprint(load.Stop()["orders.eu"]), "24h, 10,000 events, 64 MiB")
 }
 
-// publishInWaves publishes between 5 and 15 events per second.
-func publishInWaves(t *testing.T, c *client.Client) func([]client.Event) error {
+// publishInWaves paces a publisher at a rate that varies around a mean, in events per second.
+func publishInWaves(t *testing.T, c *client.Client, mean float64) func([]client.Event) error {
 	began := time.Now()
 	return func(events []client.Event) error {
-		perSecond := 10 + 5*math.Sin(time.Since(began).Minutes()*2)
+		perSecond := mean + mean/2*math.Sin(time.Since(began).Minutes()*2)
 		time.Sleep(time.Duration(float64(time.Second) / perSecond))
 		_, err := c.PublishEvent(t.Context(), events[0], client.PublishOptions{})
 		return err
