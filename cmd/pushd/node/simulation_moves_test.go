@@ -22,6 +22,9 @@ func TestANodeFindsTheLeaderBeforeItsNewReplicaIsAdded(t *testing.T) {
 		n := s.node(joiner)
 		placement := n.catalog.Current().Partitions
 		partition := slices.IndexFunc(placement, func(ids []string) bool { return !slices.Contains(ids, n.dir.NodeID) })
+		if partition < 0 {
+			s.Fatal("the catalog's leader has every partition")
+		}
 		machineOf := map[string]int{}
 		for i := range s.storage {
 			machineOf[s.node(i).dir.NodeID] = i

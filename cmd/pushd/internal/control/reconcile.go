@@ -83,18 +83,22 @@ func (n *Controller) noteFounded(partitions int) {
 func (n *Controller) catchUp(ctx context.Context) (lacking bool) {
 	since := map[uint16]time.Time{}
 	for p, r := range n.groups.all() {
-		if !r.current.Load() && !n.stalls.lagsBehind(r.Group) {
+		if r.current.Load() || n.stalls.lagsBehind(r.Group) {
+			continue
+		}
+		lacking = true
+		if !r.Detached() {
 			since[p] = r.doubted
 		}
 	}
 	var wg sync.WaitGroup
 	for _, p := range n.broker.CaughtUp(ctx, since) {
-		if r, ok := n.groups.get(p); ok && !r.Detached() {
+		if r, ok := n.groups.get(p); ok {
 			wg.Go(func() { r.admit(ctx, n.broker, p) })
 		}
 	}
 	wg.Wait()
-	return len(since) > 0
+	return lacking
 }
 
 // admit lets a replica that has caught up serve subscribers, after retention has removed what the replay brought back.
