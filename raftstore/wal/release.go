@@ -12,10 +12,12 @@ func (l *GroupLog) Release(oldest *segment) (needSnapshot bool) {
 	rest := l.dropCovered(l.within(oldest))
 	size := int64(0)
 	for _, index := range rest {
-		size += l.refs[index-l.first].size
+		if index > l.snapshot { // the last entry stays even if it is covered, so another snapshot would not help
+			size += l.refs[index-l.first].size
+		}
 	}
 	l.mu.Unlock()
-	if size > copyForwardBytes {
+	if !l.wal.worthCopying(size) {
 		return true
 	}
 	for _, index := range rest {
@@ -23,6 +25,32 @@ func (l *GroupLog) Release(oldest *segment) (needSnapshot bool) {
 	}
 	l.wal.Kick()
 	return false
+}
+
+// worthCopying reports whether a group should copy so many bytes out of one segment, rather than take a snapshot. In a
+// crowded log, the copies must take less space than they free, or the log would rewrite itself without end.
+func (w *Log) worthCopying(size int64) bool {
+	if size > copyForwardBytes {
+		return false
+	}
+	w.mu.Lock()
+	segments, groups := int64(len(w.segments)), int64(len(w.groups))
+	w.mu.Unlock()
+	if segments <= maxWALSegments {
+		return true
+	}
+	withinShare := size*groups <= w.segmentBytes/copiedPart
+	return withinShare || w.uncovered() <= segments*w.segmentBytes/sparsePart
+}
+
+// uncovered returns the bytes of all groups' entries that no snapshot covers.
+func (w *Log) uncovered() (bytes int64) {
+	for _, id := range w.GroupIDs() {
+		if l := w.Group(id); l != nil {
+			bytes += l.Uncovered()
+		}
+	}
+	return bytes
 }
 
 // within returns the indexes of the entries in a segment. They may be anywhere in the log, since entries before them
