@@ -39,7 +39,6 @@ func TestALeadersBarrierWaitsForItsDisk(t *testing.T) {
 		c := memoryCluster(t)
 		c.openAll(1)
 		c.propose(1, "a")
-		time.Sleep(5 * time.Second) // until the new leader has stopped appending barriers of its own
 		lead := c.leader(1)
 		g := lead.groups[1]
 		defer c.delaySyncs(400*time.Millisecond, lead.id)()

@@ -10,6 +10,8 @@ import (
 
 // delaySyncs makes each sync of some nodes take a while, until restore is called.
 func (c *cluster) delaySyncs(d time.Duration, ids ...string) (restore func()) {
+	// Right after an election, a follower may still be storing the term, or the leader be prompting it with barriers.
+	time.Sleep(resumeEntries * (resumeWait + resumePause))
 	var restored atomic.Bool
 	for _, id := range ids {
 		c.disk(id).SetHook(func(op string) error {
