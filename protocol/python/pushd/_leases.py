@@ -1,9 +1,11 @@
 """The rules of a worker, for both clients: what is pulled, when a lease is extended or lost, and what is stored."""
 
+import builtins
 import math
 import os
 import re
 import socket
+import sys
 import time
 import traceback
 from collections.abc import Callable
@@ -140,9 +142,10 @@ class Consumer:
         elif lease.abort and lease.abort.code != "handler_timeout":
             log.warning("%s: %s", self.where(lease), lease.abort)  # the expiry has counted as the failure
         else:
-            expected = isinstance(failure, Retry | DeadLetter) or lease.abort
-            log.warning("%s: %s", self.where(lease), _describe(failure), exc_info=None if expected else failure)
-            yield from self._settle("nack", lease, _nack_options(failure), {"error": _describe(failure)})
+            error = _unwrap(failure)
+            expected = isinstance(error, Retry | DeadLetter) or lease.abort
+            log.warning("%s: %s", self.where(lease), _describe(error), exc_info=None if expected else failure)
+            yield from self._settle("nack", lease, _nack_options(error), {"error": _describe(error)})
 
     def where(self, lease: Lease) -> str:
         event = lease.event
@@ -199,6 +202,15 @@ def _read_result(response: Any) -> None:
     (result,) = response["results"]
     if problem := result.get("error"):
         raise read_problem(problem, RECEIPT_STATUS.get(problem["code"], 503))
+
+
+def _unwrap(failure: Any) -> Any:
+    """Returns the only error of an exception group. Python 3.10 has groups only if a program imports exceptiongroup."""
+    module = builtins if sys.version_info >= (3, 11) else sys.modules.get("exceptiongroup")
+    group = getattr(module, "BaseExceptionGroup", ())
+    while isinstance(failure, group) and len(failure.exceptions) == 1:
+        failure = failure.exceptions[0]
+    return failure
 
 
 def _nack_options(failure: BaseException) -> dict[str, Any]:

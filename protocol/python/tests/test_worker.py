@@ -1,11 +1,21 @@
 import os
 import queue
 import signal
+import sys
 import threading
+import unittest
 from concurrent.futures import Future, wait
 
 import pushd
 from fake import HANG, PATIENCE, Case, background, envelope, problem
+
+if sys.version_info < (3, 11):
+    try:
+        from exceptiongroup import BaseExceptionGroup
+    except ImportError:
+        BaseExceptionGroup = None
+else:
+    from builtins import BaseExceptionGroup
 
 DONE = 200, {"results": [{}]}
 
@@ -75,6 +85,28 @@ class Results(WorkerCase):
         ]:
             with self.subTest(type(error)):
                 self.assertEqual(self.nack_for(lambda _, error=error: throw(error)), want)
+
+    @unittest.skipUnless(BaseExceptionGroup, "Python 3.10 needs the package exceptiongroup")
+    def test_a_group_with_one_error_counts_as_that_error(self) -> None:
+        def group(*errors: BaseException) -> BaseException:
+            return BaseExceptionGroup("steps", errors)
+
+        class Report(Exception):
+            exceptions = (pushd.DeadLetter(),)
+
+        for error, text, want in [
+            (group(ValueError("card declined")), "^ValueError: card declined$", {}),
+            (group(SystemExit(3)), "^SystemExit: 3$", {}),
+            (group(pushd.Retry(60, "later")), "^later$", {"delay": "60000ms"}),
+            (group(group(pushd.DeadLetter("no such card"))), "^no such card$", {"dead": True}),
+            (group(pushd.DeadLetter(), ValueError()), "2 sub-exceptions", {}),
+            (group(group(pushd.Retry(60), pushd.Retry(60))), "2 sub-exceptions", {}),
+            (Report("not a group"), "Report: not a group$", {}),
+        ]:
+            with self.subTest(repr(error)):
+                body = self.nack_for(lambda _, error=error: throw(error))
+                self.assertRegex(body.pop("error"), text)
+                self.assertEqual(body, want)
 
     def test_work_that_has_not_run_is_not_acknowledged(self):
         async def later():
