@@ -17,10 +17,19 @@ type asyncPython string
 
 var oldestPython = asyncPython(filepath.Join(tool.PythonBin(), "python3"))
 
-var asyncPythons = map[string]asyncPython{
-	"oldest":         oldestPython,
-	"newest":         asyncPython(tool.NewestPython()),
-	"oldest aiohttp": "/usr/bin/python3", // Debian's
+// asyncPythons has a way to run Python for each version of asyncio and aiohttp, and for each event loop.
+var asyncPythons = map[string]func(testing.TB, ...string) *exec.Cmd{
+	"oldest":         oldestPython.command,
+	"newest":         asyncPython(tool.NewestPython()).command,
+	"oldest aiohttp": asyncPython("/usr/bin/python3").command, // Debian's
+	"uvloop":         onUvloop,
+}
+
+func onUvloop(t testing.TB, args ...string) *exec.Cmd {
+	t.Helper()
+	cmd := oldestPython.command(t, args...)
+	cmd.Env = append(cmd.Env, "TEST_LOOP=uvloop")
+	return cmd
 }
 
 func (p asyncPython) command(t testing.TB, args ...string) *exec.Cmd {
@@ -33,11 +42,11 @@ func (p asyncPython) command(t testing.TB, args ...string) *exec.Cmd {
 	return pythonProgram(t, string(p), args...)
 }
 
-// onEveryPython runs a script with each version of asyncio and aiohttp, one after another.
+// onEveryPython runs a script with each of asyncPythons, one after another.
 func onEveryPython(t *testing.T, script string, env ...string) {
 	for name, python := range asyncPythons {
 		t.Run(name, func(t *testing.T) {
-			cmd := python.command(t, script)
+			cmd := python(t, script)
 			cmd.Env = append(cmd.Env, env...)
 			wantSuccess(t, cmd)
 		})
@@ -49,7 +58,7 @@ func TestPythonAsyncClientPassesItsUnitTests(t *testing.T) {
 	for name, python := range asyncPythons {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			out := wantSuccess(t, python.command(t, "-m", "unittest", "discover", "-s", "tests/aio"))
+			out := wantSuccess(t, python(t, "-m", "unittest", "discover", "-s", "tests/aio"))
 			if strings.Contains(out, "Ran 0 tests") {
 				t.Errorf("got no tests:\n%s", out)
 			}

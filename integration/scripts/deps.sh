@@ -60,7 +60,7 @@ conda_environment() {
 
 # The tests look here first. This is the oldest Python that the client supports. Debian has no ruff, and its httpx fails
 # at any GOAWAY.
-conda_environment python "aiohttp, fastapi, h2, httpx, mypy, ruff, uvicorn" \
-	python=3.10 ruff=0.16.9 mypy=1.20.0 httpx=0.28.1 h2 aiohttp=3.14 fastapi-core=0.136 uvicorn=0.52
+conda_environment python "aiohttp, exceptiongroup, fastapi, h2, httpx, mypy, ruff, uvicorn, uvloop" \
+	python=3.10 ruff=0.16.9 mypy=1.20.0 httpx=0.28.1 h2 aiohttp=3.14 fastapi-core=0.136 uvicorn=0.52 uvloop=0.22 exceptiongroup
 # Cancellation differs between the versions of asyncio.
 conda_environment python-newest aiohttp python=3.15 aiohttp

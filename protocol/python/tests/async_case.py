@@ -13,8 +13,8 @@ from fake import PATIENCE, Case
 
 
 def loop_sockets():
-    """Those of a fake node block."""
-    sockets = [one for one in gc.get_objects() if type(one) is socket.socket]
+    """Those of a fake node block, and uvloop has a Unix socket pair of its own."""
+    sockets = [one for one in gc.get_objects() if type(one) is socket.socket and one.family != socket.AF_UNIX]
     return {one for one in sockets if one.fileno() >= 0 and one.gettimeout() == 0}
 
 

@@ -1,7 +1,9 @@
 """A scripted node, and what tests need around it."""
 
+import asyncio
 import json
 import logging
+import os
 import queue
 import socket
 import threading
@@ -22,6 +24,11 @@ PUBLISHED = 201, {"topic": "a", "offset": 1, "epoch": 1, "id": "x", "time": TIME
 HANG, DROP = "hang", "drop"  # instead of a response
 
 logging.getLogger("pushd").addHandler(logging.NullHandler())
+
+if os.environ.get("TEST_LOOP") == "uvloop":
+    import uvloop
+
+    asyncio.set_event_loop_policy(uvloop.EventLoopPolicy())
 
 
 def problem(status, code, **more):
@@ -150,6 +157,14 @@ class Case(unittest.TestCase):
         reserved.bind(("127.0.0.1", 0))
         self.addCleanup(reserved.close)
         return f"http://127.0.0.1:{reserved.getsockname()[1]}"
+
+    def fill_backlog(self, listener: socket.socket) -> int:
+        """Makes a listener drop new connections silently, as a removed machine does. Returns its port."""
+        listener.listen(0)
+        self.addCleanup(listener.close)
+        waiting = socket.create_connection(listener.getsockname(), PATIENCE)
+        self.addCleanup(waiting.close)
+        return listener.getsockname()[1]
 
     def patch(self, target, value):
         patcher = mock.patch(target, value)

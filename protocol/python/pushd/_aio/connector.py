@@ -6,6 +6,7 @@ is opened in a task of its own, and a silent one is aborted, which fails its req
 
 import asyncio
 import time
+from collections.abc import Coroutine
 from contextlib import suppress
 from contextvars import ContextVar
 from typing import Any
@@ -16,6 +17,8 @@ from aiohttp.connector import Connection
 from .._route import IDLE_SECONDS, Route
 from .._steps import Send
 from .tasks import Tasks, join, stop
+
+STALLED_TURNS = 4  # of the loop; uvloop takes over a socket in two
 
 
 class Attempt:
@@ -65,6 +68,28 @@ class Attempt:
 current_attempt: ContextVar[Attempt] = ContextVar("pushd attempt")
 
 
+class _Connecting(asyncio.Task[tuple[Connection, bool]]):
+    """Is canceled only once it has waited for the same thing for a few turns, so it may still return a connection.
+
+    If uvloop's create_connection is canceled in its first turns, it closes the descriptor, and the socket object closes
+    that number again when it may belong to another connection: https://github.com/aio-libs/aiohttp/issues/10506.
+    """
+
+    def cancel(self, msg: Any = None) -> bool:
+        self._cancel_when_stalled(msg, None, 0)
+        return not self.done()
+
+    def _cancel_when_stalled(self, msg: Any, previous: object, turns: int) -> None:
+        awaited: object = self.get_coro()
+        while inner := getattr(awaited, "cr_await", None):
+            awaited = inner
+        turns = turns + 1 if awaited is previous else 0
+        if turns == STALLED_TURNS:
+            super().cancel(msg)
+        elif not self.done():
+            self.get_loop().call_soon(self._cancel_when_stalled, msg, awaited, turns)
+
+
 class Connector(aiohttp.TCPConnector):
     """A pool without a limit, so that long polls delay no other request. It passes each connection to its Attempt."""
 
@@ -81,14 +106,14 @@ class Connector(aiohttp.TCPConnector):
         attempt = current_attempt.get()
         if attempt.timed_out or self.tasks.closed or (attempt.connection and not attempt.reused):
             raise aiohttp.ServerDisconnectedError  # aiohttp is repeating the request, as it does even a PUT or a DELETE
-        connecting = super().connect(*args, **kwargs)
-        connection = await (connecting if self._has_idle() else self._open(self.tasks.spawn(connecting), attempt))
+        taking = self._take(*args, **kwargs)
+        connection, reused = await (taking if self._has_idle() else self._open(taking, attempt))
         transport = connection.transport
         if not transport or self.tasks.closed:
             _abort(transport)
             connection.close()
             raise aiohttp.ServerDisconnectedError
-        attempt.begin(connection, reused=self.idle.pop(transport, None) is not None)
+        attempt.begin(connection, reused)
         self.busy.add(transport)
         connection.add_callback(lambda: self._retire(transport))
         return connection
@@ -105,13 +130,22 @@ class Connector(aiohttp.TCPConnector):
     def _has_idle(self) -> bool:
         while self.idle:
             transport, since = next(iter(self.idle.items()))
-            if not transport.is_closing() and time.monotonic() - since < IDLE_SECONDS:
+            if _is_open(transport) and time.monotonic() - since < IDLE_SECONDS:
                 return True
             del self.idle[transport]
             _abort(transport)
         return False
 
-    async def _open(self, connecting: asyncio.Task[Connection], attempt: Attempt) -> Connection:
+    async def _take(self, *args: Any, **kwargs: Any) -> tuple[Connection, bool]:
+        """Returns a connection, and whether it was idle. It leaves idle in the same turn as it leaves the pool."""
+        connection = await super().connect(*args, **kwargs)
+        transport = connection.transport
+        return connection, transport is not None and self.idle.pop(transport, None) is not None
+
+    async def _open(
+        self, taking: Coroutine[Any, Any, tuple[Connection, bool]], attempt: Attempt
+    ) -> tuple[Connection, bool]:
+        connecting = self.tasks.spawn(taking, _Connecting)
         try:
             if await join(connecting, attempt.send.timeout) and not connecting.cancelled():
                 return connecting.result()
@@ -119,7 +153,7 @@ class Connector(aiohttp.TCPConnector):
             await _abandon(connecting)
             raise
         await _abandon(connecting)
-        raise TimeoutError("timed out")
+        raise OSError("timed out")  # aiohttp would replace a TimeoutError by one that quotes the query
 
     def _retire(self, transport: asyncio.Transport) -> None:
         self.busy.discard(transport)
@@ -129,11 +163,21 @@ class Connector(aiohttp.TCPConnector):
             self.idle[transport] = time.monotonic()
 
 
-async def _abandon(connecting: asyncio.Task[Connection]) -> None:
-    if connecting.done() and not connecting.cancelled() and not connecting.exception():
-        _abort(connecting.result().transport)
-        connecting.result().close()
+async def _abandon(connecting: asyncio.Task[tuple[Connection, bool]]) -> None:
+    connecting.add_done_callback(_discard)  # also if the caller is canceled again
     await stop(connecting)
+
+
+def _discard(connecting: asyncio.Task[tuple[Connection, bool]]) -> None:
+    if not connecting.cancelled() and not connecting.exception():
+        connection, _ = connecting.result()
+        _abort(connection.transport)
+        connection.close()
+
+
+def _is_open(transport: asyncio.Transport) -> bool:
+    """In Python 3.10, a TLS transport that its peer has closed is not closing, but has lost its socket."""
+    return not transport.is_closing() and transport.get_extra_info("socket") is not None
 
 
 def _abort(transport: asyncio.Transport | None) -> None:

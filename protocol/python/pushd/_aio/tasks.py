@@ -36,8 +36,8 @@ class Tasks:
         if self.closed:
             raise Error("closed", "the client is closed", 400)
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        task = asyncio.Task(work, name="pushd")  # an eager task factory would start it before it is tracked
+    def spawn(self, work: Coroutine[Any, Any, T], kind: type[asyncio.Task[T]] = asyncio.Task) -> asyncio.Task[T]:
+        task = kind(work, name="pushd")  # an eager task factory would start it before it is tracked
         self.running.add(task)
         task.add_done_callback(self._forget)
         return task

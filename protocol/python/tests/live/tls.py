@@ -10,7 +10,7 @@ from unittest import mock
 from urllib.parse import urlsplit
 from uuid import uuid4
 
-from async_case import AsyncCase
+from async_case import AsyncCase, loop_sockets, until
 from fake import PATIENCE, background
 
 URL, CA_FILE = os.environ["PUSHD_SERVER"], os.environ["CA_FILE"]
@@ -26,14 +26,19 @@ def pipe(source, sink):
 
 def tunnel(listener):
     """Serves one CONNECT request, always to the node, and returns it."""
-    node = urlsplit(URL)
-    with listener.accept()[0] as client, socket.create_connection((node.hostname, node.port)) as server:
+    with listener.accept()[0] as client:
         request = client.recv(1 << 16)
         client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+        forward(client)
+    return request.decode()
+
+
+def forward(client: socket.socket) -> None:
+    node = urlsplit(URL)
+    with socket.create_connection((node.hostname, node.port)) as server:
         responses = background(pipe, server, client)
         pipe(client, server)
         responses.result(PATIENCE)
-    return request.decode()
 
 
 class TLS(AsyncCase):
@@ -61,6 +66,20 @@ class TLS(AsyncCase):
     async def test_an_unknown_ca_is_refused(self):
         self.patch("pushd._cluster.FIRST_PAUSE", PATIENCE)
         await self.assert_raises("unreachable", self.client(URL, max_wait=0.01).publish("a", ""), "CERTIFICATE_VERIFY")
+
+    async def test_a_node_that_closes_its_connection_and_vanishes_is_left(self) -> None:
+        listener = socket.create_server(("127.0.0.1", 0))
+        urls = [f"https://127.0.0.1:{listener.getsockname()[1]}", URL]
+        client = self.client(urls, ssl_context=ssl.create_default_context(cafile=CA_FILE))
+        publishing = self.start(client.publish(uuid4().hex, ""))
+        with (await asyncio.wrap_future(background(listener.accept)))[0] as connection:
+            forwarding = background(forward, connection)
+            await publishing
+            connection.shutdown(socket.SHUT_RDWR)
+            await until(lambda: forwarding.done() and not loop_sockets())
+        self.fill_backlog(listener)
+        self.patch("pushd._cluster.RESPONSE_TIMEOUT", 0.5)
+        await asyncio.wait_for(client.publish(uuid4().hex, ""), PATIENCE)
 
     async def test_a_proxy_tunnels_it(self):
         context = ssl.create_default_context(cafile=CA_FILE)
