@@ -64,6 +64,9 @@ func typedName(arg0 string) string {
 
 // run is the whole program: what it is given, and its exit code.
 func run(args []string, in io.Reader, out, talk io.Writer) int {
+	if slices.Contains(args, "--") && args[len(args)-1] == completeFlag {
+		return exitOK // the library would run the command; without suggestions, bash completes a file's name
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // another signal ends the process at once
