@@ -2,6 +2,8 @@ module github.com/pushd/pushd/integration/peers
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	github.com/centrifugal/centrifuge v0.40.1
 	github.com/gobwas/ws v1.6.1
