@@ -39,6 +39,8 @@ const (
 	bulkSyncBytes        = 512 << 10 // of a snapshot's state or an attachment between two syncs
 	transferRate         = 64 << 20  // bytes of attachments that a node sends in a second
 	maxStateBytes        = 4 << 30   // state of one snapshot
+	stateMarginPart      = 8         // a snapshot's state leaves this part of the free space,
+	maxStateMargin       = 2 << 20   // or this much, since a node stops if it cannot store an applied entry
 	lastFreeBytes        = 1 << 20   // with less free space, even commands that free space are refused
 	maxAttachments       = 1 << 16
 	maxAttachmentName    = 255
@@ -79,6 +81,7 @@ const (
 	installedKeep = 30 * time.Second // and for which after that
 	keepEvery     = time.Second      // between checks for groups that need a snapshot
 
+	shrinkPatience = 30 * time.Second // for which shrinking waits for groups that cannot take a snapshot yet, as after a start
 	eraseGrace     = 10 * time.Second // for which entries stay after an erasure has rotated the log,
 	erasePatience  = 10 * time.Minute // and at most, while a follower needs them
 	quarantineKeep = 30 * time.Minute // for which a quarantined file stays even if it may contain erased commands

@@ -46,6 +46,9 @@ type purger struct {
 	store                     *Store
 	eraseWanted, shrinkWanted atomic.Bool
 
+	shrinking   *wal.Purge // nil if the log is not being shrunk
+	shrinkUntil time.Time  // when to give up on the segments that it has not freed
+
 	erasing    *wal.Purge // nil if no erasure is running
 	rotated    time.Time  // when the log left the segments of that erasure; zero until then
 	quarantine time.Time  // files quarantined before this time are to be removed; zero if none are left
@@ -56,9 +59,15 @@ func (p *purger) step(now time.Time) {
 	s := p.store
 	full := s.Full()
 	if p.shrinkWanted.Swap(false) || full && !p.wasFull {
-		p.release(wal.PurgeInactive(s.wal), false)
+		p.shrinking, p.shrinkUntil = wal.PurgeInactive(s.wal), now.Add(shrinkPatience)
 	}
 	p.wasFull = full
+	if p.shrinking != nil {
+		done := p.release(p.shrinking, false)
+		if done || now.After(p.shrinkUntil) {
+			p.shrinking = nil
+		}
+	}
 	if p.erasing == nil {
 		if wanted := p.eraseWanted.Swap(false); wanted || s.wal.HoldsDropped() {
 			p.erasing, p.rotated = wal.PurgeAll(s.wal), time.Time{}
@@ -91,18 +100,13 @@ func (p *purger) erase(now time.Time) {
 // release moves all groups out of the segments of a purge, and reports whether those are gone. Unless force is set, it
 // skips groups with a follower that would then need a snapshot.
 func (p *purger) release(purge *wal.Purge, force bool) bool {
-	s := p.store
-	for _, id := range s.Groups() {
-		l, g := s.wal.Group(id), s.running(id)
-		if l == nil || g != nil && !force && purge.Needed(l, followerIndexes(g)) {
-			continue
+	return purge.Advance(func(l *wal.GroupLog, release func() bool) {
+		g := p.store.running(l.ID)
+		if g != nil && !force && purge.Needed(l, followerIndexes(g)) {
+			return
 		}
-		if purge.Release(l) && g != nil {
-			s.snapshot(g)
-			purge.Release(l)
-		}
-	}
-	return purge.Done()
+		p.store.releaseOrSnapshot(g, release)
+	})
 }
 
 func followerIndexes(g *Group) (acked []uint64) {

@@ -24,6 +24,7 @@ type snapshotSink struct {
 	pending  []byte // part that is not complete yet
 	want     int    // size of that part
 	left     int64  // bytes of the state that have not come yet
+	margin   int64  // free bytes that the state leaves for the entries that are applied meanwhile
 	done     bool
 }
 
@@ -41,7 +42,11 @@ func newSnapshotSink(s *snapshotStore, m *manifest) (*snapshotSink, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &snapshotSink{store: s, manifest: m, state: f, want: streamPreamble}, nil
+	sink := &snapshotSink{store: s, manifest: m, state: f, want: streamPreamble}
+	if free, _, err := s.fs.Space(s.dir); err == nil {
+		sink.margin = min(free/stateMarginPart, maxStateMargin)
+	}
+	return sink, nil
 }
 
 func (s *snapshotSink) ID() string { return s.manifest.ID }
@@ -76,6 +81,9 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 func (s *snapshotSink) writeState(p []byte) (int, error) {
 	if s.manifest.StateBytes+int64(len(p)) > maxStateBytes {
 		return 0, fmt.Errorf("snapshot state is beyond %d bytes", int64(maxStateBytes))
+	}
+	if free, _, err := s.store.fs.Space(s.store.dir); err == nil && s.margin > 0 && free-int64(len(p)) < s.margin {
+		return 0, fmt.Errorf("%w: no room for a snapshot's state of over %d bytes", ErrDiskFull, s.manifest.StateBytes)
 	}
 	n, err := s.state.Write(p)
 	s.manifest.StateBytes += int64(n)

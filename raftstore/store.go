@@ -306,16 +306,27 @@ func (s *Store) relieve() {
 		return
 	}
 	for _, id := range s.Groups() {
-		l := s.wal.Group(id)
-		if l == nil || !l.Release(oldest) {
-			continue
-		}
-		if g := s.running(id); g != nil {
-			s.snapshot(g)
-			l.Release(oldest)
+		if l := s.wal.Group(id); l != nil {
+			s.releaseOrSnapshot(s.running(id), func() bool { return l.Release(oldest) })
 		}
 	}
 	s.wal.Kick()
+}
+
+// releaseOrSnapshot moves a group out of a log segment, with a snapshot if release asks for one. g is nil if the group
+// is closed. A group that has applied nothing since its last such snapshot would gain nothing from another.
+func (s *Store) releaseOrSnapshot(g *Group, release func() (needSnapshot bool)) {
+	needSnapshot := release()
+	if !needSnapshot || g == nil {
+		return
+	}
+	applied := g.raft.AppliedIndex()
+	if applied == g.releasedAt {
+		return
+	}
+	g.releasedAt = applied
+	s.snapshot(g)
+	release()
 }
 
 func (s *Store) groupPath(id uint16) string { return filepath.Join(s.dir, groupDir(id)) }

@@ -35,17 +35,18 @@ type Log struct {
 	lastHung  atomic.Bool               // the last sync took longer than stallAfter
 	stall     stallClock
 
-	mu       sync.Mutex // guards what follows
-	moved    *sync.Cond // signals changes of synced, err and leaving
-	queue    []*frame   // frames to write; the last one still takes records
-	queued   int64      // their bytes
-	free     [][]byte   // buffers for frames
-	sequence uint64     // of the newest frame
-	waiters  []waiter   // in order of lsn
-	groups   map[uint16]*GroupLog
-	segments []*segment // oldest first; the last is written to
-	err      error      // why the wal failed or closed
-	leaving  bool       // the transport is closed, so Wait may return errors
+	mu        sync.Mutex // guards what follows
+	moved     *sync.Cond // signals changes of synced, err and leaving
+	queue     []*frame   // frames to write; the last one still takes records
+	queued    int64      // their bytes
+	unwritten int64      // bytes of the last segment after the newest durable frame
+	free      [][]byte   // buffers for frames
+	sequence  uint64     // of the newest frame
+	waiters   []waiter   // in order of lsn
+	groups    map[uint16]*GroupLog
+	segments  []*segment // oldest first; the last is written to
+	err       error      // why the wal failed or closed
+	leaving   bool       // the transport is closed, so Wait may return errors
 
 	wake    chan struct{} // capacity 1
 	closing chan struct{}
@@ -357,6 +358,7 @@ func (w *Log) publish(f *frame) {
 	}
 	w.mu.Lock()
 	w.synced.Store(f.lsn)
+	w.unwritten = s.size - w.offset
 	w.queued = max(0, w.queued-int64(len(f.buf)))
 	if len(w.queue) == 0 {
 		w.queued = 0

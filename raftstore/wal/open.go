@@ -53,6 +53,7 @@ func Open(o Options) (*Log, error) {
 		}
 		return nil, err
 	}
+	w.unwritten = w.current().size - w.offset
 	w.disk.Measure(time.Now())
 	go w.pool.run()
 	go w.run()

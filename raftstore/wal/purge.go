@@ -22,7 +22,7 @@ func PurgeAll(w *Log) *Purge {
 	return &Purge{log: w, after: w.current().number}
 }
 
-// PurgeInactive begins a purge that keeps the active segment, and so needs no free disk space.
+// PurgeInactive begins a purge that keeps the active segment, and so needs no new one.
 func PurgeInactive(w *Log) *Purge {
 	active := w.current().number
 	w.pool.discardBelow(max(active, w.pool.reuseFrom.Load()))
@@ -66,6 +66,24 @@ func (p *Purge) Release(l *GroupLog) (needSnapshot bool) {
 	return slices.ContainsFunc(p.remaining(), l.Release)
 }
 
+// Advance empties the segments of the purge in order, and returns the result of [Purge.Done]. It calls move for each
+// group and segment: release applies [GroupLog.Release] to them. It stops at a segment that keeps entries. Segments are
+// freed in order, so copies out of later ones would only take space.
+func (p *Purge) Advance(move func(l *GroupLog, release func() (needSnapshot bool))) (done bool) {
+	for _, s := range p.remaining() {
+		for _, id := range p.log.GroupIDs() {
+			if l := p.log.Group(id); l != nil {
+				move(l, func() bool { return l.Release(s) })
+			}
+		}
+		p.log.flush() // an entry leaves the segment once its copy is durable
+		if s.live.Load() > 0 {
+			return false
+		}
+	}
+	return p.Done()
+}
+
 // Done reports whether all segments of the purge have left the log.
 func (p *Purge) Done() bool {
 	if len(p.remaining()) > 0 {
@@ -88,6 +106,15 @@ func writeFrame(w *Log, rotate bool) {
 	w.mu.Unlock()
 	w.Kick()
 	_ = w.Wait(f.lsn) // Options.Fatal reports a failure
+}
+
+// flush waits until the records that were added so far are durable. It writes nothing else.
+func (w *Log) flush() {
+	w.mu.Lock()
+	newest := w.sequence
+	w.mu.Unlock()
+	w.Kick()
+	_ = w.Wait(newest) // Options.Fatal reports a failure
 }
 
 // hasReady requests a segment and reports whether next would return it at once. Only the writer calls it.

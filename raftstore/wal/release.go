@@ -1,24 +1,26 @@
 package wal
 
 import (
+	"math"
 	"slices"
 )
 
 // Release removes the entries of this group from the oldest segment. Entries that a snapshot covers are dropped. If
-// only few others are left, they are written again at the end of the log. Otherwise it returns true: the group needs a
-// snapshot.
+// only few others are left and the log has room, they are written again at the end of the log. Otherwise it returns
+// true: the group needs a snapshot. A covered last entry without room stays where it is.
 func (l *GroupLog) Release(oldest *segment) (needSnapshot bool) {
 	l.mu.Lock()
 	rest := l.dropCovered(l.within(oldest))
-	size := int64(0)
+	var size, uncovered int64
 	for _, index := range rest {
+		size += l.refs[index-l.first].size
 		if index > l.snapshot { // the last entry stays even if it is covered, so another snapshot would not help
-			size += l.refs[index-l.first].size
+			uncovered += l.refs[index-l.first].size
 		}
 	}
 	l.mu.Unlock()
-	if !l.wal.worthCopying(size) {
-		return true
+	if size > 0 && (!l.wal.worthCopying(uncovered) || size > l.wal.room()) {
+		return uncovered > 0
 	}
 	for _, index := range rest {
 		l.copyForward(index, oldest)
@@ -28,7 +30,8 @@ func (l *GroupLog) Release(oldest *segment) (needSnapshot bool) {
 }
 
 // worthCopying reports whether a group should copy so many bytes out of one segment, rather than take a snapshot. In a
-// crowded log, the copies must take less space than they free, or the log would rewrite itself without end.
+// crowded log or on a tight disk, the copies must take less space than they free, or the log would rewrite itself
+// without end.
 func (w *Log) worthCopying(size int64) bool {
 	if size > copyForwardBytes {
 		return false
@@ -36,11 +39,28 @@ func (w *Log) worthCopying(size int64) bool {
 	w.mu.Lock()
 	segments, groups := int64(len(w.segments)), int64(len(w.groups))
 	w.mu.Unlock()
-	if segments <= maxWALSegments {
+	if free, least := w.disk.Free(); segments <= maxWALSegments && free >= tightBelow*least {
 		return true
 	}
 	withinShare := size*groups <= w.segmentBytes/copiedPart
 	return withinShare || w.uncovered() <= segments*w.segmentBytes/sparsePart
+}
+
+// room returns the bytes that copies may add to the log: those left in its files and in the segments that fit on the
+// disk. Half a segment is held back for votes, deletions and a frame that does not fit at the end of a segment.
+func (w *Log) room() int64 {
+	w.mu.Lock()
+	room := w.unwritten - w.queued
+	if w.pool.made.Load() > w.segments[len(w.segments)-1].number {
+		room += w.segmentBytes
+	}
+	w.mu.Unlock()
+	free, least := w.disk.Free() // last, so that a segment that is being made does not count twice
+	if least == 0 {
+		return math.MaxInt64
+	}
+	held := w.segmentBytes / 2
+	return room + (free-held)/w.segmentBytes*w.segmentBytes - held
 }
 
 // uncovered returns the bytes of all groups' entries that no snapshot covers.

@@ -92,6 +92,7 @@ type segmentPool struct {
 
 	asked uint64 // owned by the writer: number of the last segment that was requested
 
+	made      atomic.Uint64 // number of the newest segment that was made since Open
 	reuseFrom atomic.Uint64 // files of segments with lower numbers are not recycled
 
 	free []*segment // owned by the goroutine: oldest first
@@ -208,6 +209,7 @@ func (sp *segmentPool) make(number uint64, fill bool) (*segment, error) {
 	if err := sp.w.noteNewest(number); err != nil {
 		return nil, err
 	}
+	sp.made.Store(number)
 	return s, nil
 }
 
@@ -225,7 +227,7 @@ func (sp *segmentPool) open(s *segment, tmp string, fill bool) error {
 		return err
 	}
 	if err := s.file.Allocate(s.size); err != nil {
-		return errors.Join(err, s.file.Close())
+		return errors.Join(err, s.file.Close(), sp.w.fs.Remove(tmp)) // on ext4, the file has taken all the free space
 	}
 	if !fill {
 		return nil

@@ -1,0 +1,339 @@
+package raftstore
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pushd/pushd/raftstore/disk"
+	"github.com/pushd/pushd/raftstore/disk/memdisk"
+)
+
+// These tests use a 64th of the default sizes.
+const (
+	scaledMiB     = 16 << 10
+	scaledSegment = 16 * scaledMiB
+	scaledMinimum = 80 * scaledMiB
+	scaledDisk    = 1000 * scaledMiB
+	roomToRotate  = 2*scaledSegment + lastFreeBytes // an erasure waits for a new segment, and one may be under way
+)
+
+// finiteDisk is a file system that runs out. As on ext4, an allocation that fails keeps the space that it got.
+type finiteDisk struct {
+	*memdisk.FS
+	capacity atomic.Int64
+	greedy   atomic.Bool // another program takes all space that is freed
+	ranOut   atomic.Bool // a write has failed
+}
+
+func (d *finiteDisk) used() (n int64) {
+	for _, name := range d.Files() {
+		n += int64(len(d.Bytes(name)))
+	}
+	return n
+}
+
+func (d *finiteDisk) free() int64 { return max(0, d.capacity.Load()-d.used()) }
+
+func (d *finiteDisk) leave(free int64) { d.capacity.Store(d.used() + free) }
+
+func (d *finiteDisk) Space(string) (free, total int64, err error) {
+	return d.free(), 10 * scaledMinimum, nil
+}
+
+func (d *finiteDisk) Remove(name string) error {
+	if d.greedy.Load() && !strings.HasSuffix(name, ".tmp") {
+		d.capacity.Add(-int64(len(d.Bytes(name))))
+	}
+	return d.FS.Remove(name)
+}
+
+func (d *finiteDisk) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
+	f, err := d.FS.OpenFile(name, flag, perm)
+	if err != nil {
+		return nil, err
+	}
+	return finiteFile{f, d}, nil
+}
+
+type finiteFile struct {
+	disk.File
+	disk *finiteDisk
+}
+
+// fitting returns the largest size up to want that the file can have.
+func (f finiteFile) fitting(want int64) int64 {
+	size, _ := f.Size()
+	if want <= size {
+		return want
+	}
+	return min(want, size+f.disk.free())
+}
+
+func (f finiteFile) Allocate(size int64) error {
+	fits := f.fitting(size)
+	err := f.File.Allocate(fits)
+	if fits < size {
+		return syscall.ENOSPC
+	}
+	return err
+}
+
+func (f finiteFile) WriteAt(p []byte, at int64) (int, error) {
+	if end := at + int64(len(p)); f.fitting(end) < end {
+		f.disk.ranOut.Store(true)
+		return 0, syscall.ENOSPC
+	}
+	return f.File.WriteAt(p, at)
+}
+
+func (f finiteFile) Write(p []byte) (int, error) {
+	size, _ := f.Size()
+	return f.WriteAt(p, size)
+}
+
+// stateless is a state machine whose snapshots are small, like those of a partition, whose events are in other files.
+type stateless struct{ *echo }
+
+func (stateless) Snapshot() (Snapshot, error) { return echoSnapshot{}, nil }
+
+// finiteNode is one node with evenly loaded groups on a [finiteDisk].
+type finiteNode struct {
+	*cluster
+	*testNode
+	disk  *finiteDisk
+	count uint16
+	syncs atomic.Int64
+}
+
+func newFiniteNode(t *testing.T, groups uint16) *finiteNode {
+	n := &finiteNode{disk: &finiteDisk{FS: memdisk.New()}, count: groups}
+	n.disk.capacity.Store(scaledDisk)
+	n.cluster = newCluster(t, 1, func(o *Options) {
+		o.FS, o.SegmentBytes, o.SnapshotBytes = n.disk, scaledSegment, 2*scaledSegment
+		o.Synced = func(time.Duration) { n.syncs.Add(1) }
+	})
+	n.testNode = n.nodes["node-1"]
+	n.openGroups()
+	return n
+}
+
+func (n *finiteNode) openGroups() {
+	for id := range n.count {
+		sm := stateless{newEcho()}
+		g, err := n.store.OpenGroup(id, sm, n.ids())
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		n.groups[id], n.machines[id] = g, sm.echo
+	}
+}
+
+// load proposes a command of a size to each group in turn, for some rounds. The commands repeat a text.
+func (n *finiteNode) load(rounds, size int, text string) {
+	for id := range n.count {
+		n.leader(id)
+	}
+	for i := range rounds * int(n.count) {
+		_, err := n.groups[uint16(i)%n.count].Propose(n.t.Context(), bytes.Repeat([]byte(text), size/len(text)))
+		if err != nil {
+			n.t.Fatal(err)
+		}
+	}
+}
+
+// wantRest checks that the log has not failed, and stops writing.
+func (n *finiteNode) wantRest() {
+	n.t.Helper()
+	time.Sleep(2 * shrinkPatience)
+	before := n.syncs.Load()
+	time.Sleep(5 * keepEvery)
+	select {
+	case err := <-n.fatal:
+		n.t.Fatal(err)
+	default:
+	}
+	if got := n.syncs.Load() - before; got != 0 {
+		n.t.Errorf("the idle log synced %d times, want 0", got)
+	}
+}
+
+func (n *finiteNode) snapshotted() (groups int) {
+	for _, g := range n.groups {
+		if g.snapshots.newest() != nil {
+			groups++
+		}
+	}
+	return groups
+}
+
+func (n *finiteNode) holds(text string) bool {
+	return slices.ContainsFunc(n.disk.Files(), func(name string) bool { return bytes.Contains(n.disk.Bytes(name), []byte(text)) })
+}
+
+// erase asks for the erasure of all that the groups have applied.
+func (n *finiteNode) erase() {
+	for _, g := range n.groups {
+		n.snapshot(g)
+	}
+	n.store.Erase()
+}
+
+// purges are the steps that move entries within the log, by what starts them.
+var purges = map[string]func(n *finiteNode){
+	"the disk fills": func(n *finiteNode) { n.disk.leave(5 * scaledMiB) },
+	"a start on a full disk": func(n *finiteNode) {
+		n.stop(n.id)
+		n.disk.leave(5 * scaledMiB)
+		n.start(n.id)
+		time.Sleep(2 * keepEvery) // the first pass finds the groups closed
+		n.openGroups()
+	},
+	"a compaction": func(n *finiteNode) {
+		n.disk.leave(30 * scaledMiB)
+		n.store.Shrink()
+	},
+	"an erasure": func(n *finiteNode) {
+		n.disk.leave(roomToRotate)
+		n.store.Erase()
+	},
+}
+
+func TestTheLogShrinksOnADiskThatHasNoRoomForItsCopies(t *testing.T) {
+	for _, groups := range []uint16{3, 24, 64} {
+		for name, purge := range purges {
+			t.Run(fmt.Sprint(groups, " groups/", name), func(t *testing.T) {
+				inVirtualTime(t, func(t *testing.T) {
+					n := newFiniteNode(t, groups)
+					n.load(768/int(groups), scaledMiB/5, "x") // ten segments
+					purge(n)
+					n.wantRest()
+					if got := n.store.Stats().Segments; got > 3 {
+						t.Errorf("the log has %d segments, want at most 3", got)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestLargeLastEntriesStayWhileThereIsNoRoomToCopyThem(t *testing.T) {
+	for name, purge := range purges {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				n := newFiniteNode(t, 64)
+				n.load(1, scaledMiB, "x")
+				n.disk.greedy.Store(true)
+				purge(n)
+				for range 5 {
+					time.Sleep(keepEvery)
+					n.store.Shrink()
+				}
+				n.wantRest()
+				n.disk.greedy.Store(false)
+				n.disk.leave(scaledDisk)
+				time.Sleep(keepEvery)
+				n.load(1, scaledMiB, "y")
+			})
+		})
+	}
+}
+
+func TestAnErasureNeedsLessRoomThanTheEntriesThatItMoves(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := newFiniteNode(t, 64)
+		n.load(1, scaledMiB/4, "secret")
+		n.load(2, scaledMiB, "x")
+		n.load(1, 2*scaledMiB, "y")
+		n.disk.leave(roomToRotate)
+		n.erase()
+		n.wantRest()
+		if n.holds("secret") {
+			t.Error("the erased commands are still on the disk")
+		}
+	})
+}
+
+func TestAPurgeWithAmpleSpaceTakesNoSnapshots(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := newFiniteNode(t, 24)
+		n.load(20, scaledMiB/5, "x")
+		n.store.Erase()
+		n.wantRest()
+		if got := n.snapshotted(); got != 0 {
+			t.Errorf("%d groups took a snapshot, want their entries copied", got)
+		}
+	})
+}
+
+func TestASegmentThatDoesNotFitLeavesTheFreeSpaceAlone(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := newFiniteNode(t, 1)
+		n.leader(0)
+		n.disk.greedy.Store(true) // and takes the reserve
+		n.disk.leave(12 * scaledMiB)
+		n.load(1, 6*scaledMiB, "x") // has the next segment prepared
+		n.wantRest()
+		if slices.ContainsFunc(n.disk.Files(), func(name string) bool { return strings.HasSuffix(name, ".tmp") }) {
+			t.Errorf("got the files %q with %d bytes free, want no unfinished segment", n.disk.Files(), n.disk.free())
+		}
+	})
+}
+
+func TestASnapshotStopsBeforeItFillsTheDisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		free int64
+		want error
+	}{
+		"it does not fit": {30 * scaledMiB, ErrDiskFull},
+		"it barely fits":  {40 * scaledMiB, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				n := newFiniteNode(t, 0)
+				g := n.open(n.id, 1, n.ids())
+				n.propose(1, "a")
+				n.machines[1].Apply([]Entry{{Data: make([]byte, 32*scaledMiB)}})
+				n.disk.leave(c.free)
+
+				err := g.Snapshot()
+
+				// hashicorp/raft passes on only the text of the error.
+				if !strings.Contains(fmt.Sprint(err), fmt.Sprint(c.want)) || n.disk.ranOut.Load() {
+					t.Errorf("got %v, and the disk ran out: %t; want %v and false", err, n.disk.ranOut.Load(), c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestAGroupWithoutAQuorumDoesNotRepeatItsSnapshot(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := memoryCluster(t)
+		c.openAll(1)
+		c.propose(1, "committed")
+		lead := c.leader(1)
+		for _, id := range c.ids() {
+			if id != lead.id {
+				c.stop(id)
+			}
+		}
+		g := lead.groups[1]
+		for range 2 { // too large to be copied, and never applied
+			g.raft.Apply(make([]byte, MaxEntryBytes), 0)
+		}
+		lead.store.Erase()
+		time.Sleep(erasePatience + time.Minute)
+		before := g.snapshots.newest().ID
+		time.Sleep(5 * keepEvery)
+		if after := g.snapshots.newest().ID; after != before {
+			t.Errorf("got the snapshot %s after %s, want none", after, before)
+		}
+	})
+}
