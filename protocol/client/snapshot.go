@@ -54,8 +54,13 @@ func (a *Admin) eachTopic(ctx context.Context, prefix string, visit func(*protoc
 }
 
 func isSaved(selectors []string, topic string) bool {
+	return !protocol.IsSystemTopic(topic) || slices.Contains(selectors, systemSelector(topic))
+}
+
+// systemSelector returns the selector by which a backup reads a system topic.
+func systemSelector(topic string) string {
 	first, _, _ := strings.Cut(topic, ".")
-	return !protocol.IsSystemTopic(topic) || slices.Contains(selectors, first+".**")
+	return first + ".**"
 }
 
 // SaveSnapshot writes the cluster's events, pending events and policies to w, and returns how many

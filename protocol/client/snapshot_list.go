@@ -14,8 +14,7 @@ import (
 type listedTopics struct {
 	seed     maphash.Seed
 	marks    map[uint64]topicMark
-	complete bool              // the last page of the list has been added
-	extended map[uint64]uint64 // by the same hash: an offset beyond the mark that the read has yet to pass
+	complete bool // the last page of the list has been added
 
 	events      uint64 // retained by the listed topics
 	unread      int    // marks with markUnread
@@ -34,7 +33,7 @@ const (
 func (m topicMark) offset() uint64 { return uint64(m &^ (markUnread | markUnsavedEnd)) }
 
 func newListedTopics() *listedTopics {
-	return &listedTopics{seed: maphash.MakeSeed(), marks: map[uint64]topicMark{}, extended: map[uint64]uint64{}}
+	return &listedTopics{seed: maphash.MakeSeed(), marks: map[uint64]topicMark{}}
 }
 
 func (l *listedTopics) key(topic string, epoch uint64) uint64 {
@@ -62,26 +61,12 @@ func (l *listedTopics) add(t *protocol.TopicInfo) {
 	l.marks[key] = mark
 }
 
-// extend notes a later entry for a topic, once the list is complete. Its new events must be read too, but still count as late.
-func (l *listedTopics) extend(t *protocol.TopicInfo) {
-	if key := l.key(t.Topic, t.Epoch); t.Events > 0 && t.LastOffset > l.marks[key].offset() {
-		l.extended[key] = t.LastOffset
-	}
-}
-
-func (l *listedTopics) passExtension(key, offset uint64) {
-	if offset >= l.extended[key] {
-		delete(l.extended, key)
-	}
-}
-
 // allRead reports whether the read has passed every listed event.
-func (l *listedTopics) allRead() bool { return l.unread == 0 && len(l.extended) == 0 }
+func (l *listedTopics) allRead() bool { return l.unread == 0 }
 
 // passEvent notes a saved event, and reports whether it may have been stored after the list was complete.
 func (l *listedTopics) passEvent(e *protocol.Event) (late bool) {
 	key := l.key(e.Topic, e.Epoch)
-	l.passExtension(key, e.Offset)
 	mark := l.marks[key]
 	if e.Offset < mark.offset() {
 		return false
@@ -107,7 +92,6 @@ func (l *listedTopics) passGap(g *protocol.Gap) {
 		return
 	}
 	key := l.key(g.Topic, g.Epoch)
-	l.passExtension(key, g.To)
 	if mark := l.marks[key]; mark&markUnread != 0 && g.To >= mark.offset() {
 		l.marks[key] = mark &^ markUnread
 		l.unread--

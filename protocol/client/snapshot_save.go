@@ -32,6 +32,11 @@ type BackupOptions struct {
 // maxStalledPages limits the consecutive pages of a backup that make no progress.
 const maxStalledPages = 10
 
+const (
+	deadLetterDelay = time.Second // that a backup allows between an event's removal and its dead letter
+	upToDateLag     = time.Second // a page that is up to date may lack the events of this time
+)
+
 type acceptStale struct{}
 
 // withStale adds stale=1 to a path during a backup with [BackupOptions].Stale.
@@ -58,7 +63,7 @@ type BackupResult struct {
 // written in format 1, which every release reads. Only a snapshot with consumers has format 4, only one
 // with a policy that rejects publishes format 8, and only one with pending events format 16.
 func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (BackupResult, error) {
-	b := backup{admin: a, options: o, out: bufio.NewWriter(w), topics: newListedTopics(), cursor: "earliest"}
+	b := backup{admin: a, options: o, out: bufio.NewWriter(w), topics: newListedTopics(), failures: newListedTopics(), cursor: "earliest"}
 	markPlain := plainMarker(w)
 	if o.Stale {
 		ctx = context.WithValue(ctx, acceptStale{}, true)
@@ -66,8 +71,8 @@ func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (Backu
 	// The topics are listed before the webhooks and consumers, so every listed event is either delivered or in a backlog.
 	// Pending events are listed before the topics, so one that is published meanwhile is in at least one of the lists.
 	steps := []func(context.Context) error{
-		b.saveHead, b.saveRevocations, b.saveScheduled, b.saveWhileListing, b.readConsumers, b.readWebhooks,
-		b.listDeadLetters, b.saveRemainingEvents, b.saveExpiredEnds,
+		b.saveHead, b.saveRevocations, b.saveScheduled, b.beginRead, b.saveWhileListing, b.readConsumers, b.readWebhooks,
+		b.saveRemainingEvents, b.saveFailures, b.saveExpiredEnds,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -110,6 +115,9 @@ type backup struct {
 	scheduled protocol.ScheduledPage // the last page that was read
 	late      time.Time              // of the oldest saved event that was stored after the topics were listed
 	newest    int64                  // time of the newest saved event
+
+	failures    *listedTopics // the topics of failurePrefixes, which are listed again after the read
+	failuresDue time.Time     // not before then
 }
 
 // saveHead also checks that the webhooks can be read, so that the backup does not fail late for a missing permission.
@@ -222,6 +230,13 @@ func (b *backup) webhookPage(ctx context.Context, after string, limit int) (prot
 	return page, nil
 }
 
+// beginRead precedes the topic list, because a read reports no gap for what was removed before its start. The backup
+// would wait for such events until it is up to date, which publishers can prevent.
+func (b *backup) beginRead(ctx context.Context) error {
+	_, err := b.saveNextEvents(ctx, 1)
+	return err
+}
+
 // saveWhileListing saves a page of events between each two pages of the topic list.
 func (b *backup) saveWhileListing(ctx context.Context) error {
 	for after := ""; ; {
@@ -232,6 +247,9 @@ func (b *backup) saveWhileListing(ctx context.Context) error {
 		for i := range list.Topics {
 			if t := &list.Topics[i]; isSaved(b.selectors, t.Topic) {
 				b.topics.add(t)
+				if t.FirstOffset > 1 {
+					b.noteRemoval()
+				}
 			}
 		}
 		if after = list.Next; after == "" {
@@ -244,33 +262,31 @@ func (b *backup) saveWhileListing(ctx context.Context) error {
 	}
 }
 
-// listDeadLetters finds the dead letters of events that failed between the topic list and the state of their webhook or
-// consumer, since those events are in no backlog.
-func (b *backup) listDeadLetters(ctx context.Context) error {
-	var prefixes []string
-	if len(b.consumers) > 0 {
-		prefixes = append(prefixes, protocol.ConsumerDeadPrefix)
-	}
-	if len(b.webhooks) > 0 {
-		prefixes = append(prefixes, protocol.WebhookDeadPrefix)
-	}
-	for _, prefix := range prefixes {
-		if err := b.admin.eachTopic(ctx, prefix, b.topics.extend); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// saveRemainingEvents reads past the last listed event of each topic.
 func (b *backup) saveRemainingEvents(ctx context.Context) error {
 	if b.topics.events+b.Events == 0 && b.topics.allRead() {
 		return nil
 	}
+	return b.saveListed(ctx, b.topics)
+}
+
+// saveListed reads past the last listed event of each topic. If it is up to date before that, it reads once more after
+// a pause, because another server may have listed the topics.
+func (b *backup) saveListed(ctx context.Context, listed *listedTopics) error {
+	if err := b.savePages(ctx, listed); err != nil || listed.allRead() || b.options.Stale {
+		return err
+	}
+	if !sleep(ctx, upToDateLag) {
+		return ctx.Err()
+	}
+	return b.savePages(ctx, listed)
+}
+
+// savePages reads until it has passed the listed events, or is up to date.
+func (b *backup) savePages(ctx context.Context, listed *listedTopics) error {
 	for stalled := 0; ; {
 		after := b.cursor
 		upToDate, err := b.savePage(ctx)
-		if err != nil || upToDate || b.topics.allRead() {
+		if err != nil || upToDate || listed.allRead() {
 			return err
 		}
 		if stalled++; b.cursor != after {
@@ -284,7 +300,15 @@ func (b *backup) saveRemainingEvents(ctx context.Context) error {
 }
 
 func (b *backup) savePage(ctx context.Context) (upToDate bool, err error) {
-	page, err := b.admin.client.history(ctx, b.selectors, b.cursor, protocol.MaxPageEvents)
+	upToDate, err = b.saveNextEvents(ctx, protocol.MaxPageEvents)
+	if err == nil && b.options.Progress != nil {
+		b.options.Progress(b.Events, b.topics.events)
+	}
+	return upToDate, err
+}
+
+func (b *backup) saveNextEvents(ctx context.Context, limit int) (upToDate bool, err error) {
+	page, err := b.admin.client.history(ctx, b.selectors, b.cursor, limit)
 	if err != nil {
 		return false, err
 	}
@@ -300,10 +324,10 @@ func (b *backup) savePage(ctx context.Context) (upToDate bool, err error) {
 	}
 	for i := range page.Gaps {
 		b.topics.passGap(&page.Gaps[i])
+		b.failures.passGap(&page.Gaps[i])
+		b.noteRemoval()
 	}
-	if b.cursor = page.Cursor; b.options.Progress != nil {
-		b.options.Progress(b.Events, b.topics.events)
-	}
+	b.cursor = page.Cursor
 	return page.UpToDate, nil
 }
 
@@ -320,6 +344,9 @@ func (b *backup) tryAnotherServer(ctx context.Context, stalled int) error {
 func (b *backup) saveEvent(e *protocol.Event) error {
 	if b.topics.passEvent(e) {
 		b.late = earlier(b.late, time.Unix(0, e.Time).UTC())
+	}
+	if isFailureTopic(e.Topic) {
+		b.failures.passEvent(e)
 	}
 	b.Events, b.newest, b.extended = b.Events+1, max(b.newest, e.Time), b.extended || wire.IsExtended(e)
 	return b.write(wire.AppendSnapshotEvent(b.out.AvailableBuffer(), e), nil)

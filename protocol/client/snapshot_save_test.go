@@ -22,6 +22,8 @@ type backupSource struct {
 	log      []sourceEvent
 	requests []string
 	before   func(path string) // runs before each request; may be nil
+
+	lagging func() int // how many of the newest events a read lacks, although it is up to date; may be nil
 }
 
 type sourceEvent struct {
@@ -81,17 +83,21 @@ func (s *backupSource) list(prefix, after string) (list protocol.TopicList) {
 
 func (s *backupSource) read(selectors []string, after string) (page wire.Page) {
 	from, _ := strconv.Atoi(after)
-	to := min(from+sourcePage, len(s.log))
+	end := len(s.log)
+	if s.lagging != nil {
+		end = max(from, end-s.lagging())
+	}
+	to := min(from+sourcePage, end)
 	for _, e := range s.log[from:to] {
 		switch {
-		case !isSaved(selectors, e.Topic):
+		case !isSaved(selectors, e.Topic), !protocol.IsSystemTopic(e.Topic) && !slices.Contains(selectors, "**"):
 		case e.gone != "":
 			page.Gaps = append(page.Gaps, protocol.Gap{Topic: e.Topic, Epoch: e.Epoch, From: e.Offset, To: e.Offset, Reason: e.gone})
 		default:
 			page.Events = append(page.Events, e.Envelope)
 		}
 	}
-	page.Cursor, page.UpToDate = strconv.Itoa(to), to == len(s.log)
+	page.Cursor, page.UpToDate = strconv.Itoa(to), to == end
 	return page
 }
 
