@@ -21,7 +21,7 @@ const (
 	scaledSegment = 16 * scaledMiB
 	scaledMinimum = 80 * scaledMiB
 	scaledDisk    = 1000 * scaledMiB
-	roomToRotate  = 2*scaledSegment + lastFreeBytes // an erasure waits for a new segment, and one may be under way
+	roomToRotate  = 3*scaledSegment + lastFreeBytes // an erasure begins only with room for a segment beside the prepared one
 )
 
 // finiteDisk is a file system that runs out. As on ext4, an allocation that fails keeps the space that it got.
@@ -201,7 +201,7 @@ var purges = map[string]func(n *finiteNode){
 	},
 	"an erasure": func(n *finiteNode) {
 		n.disk.leave(roomToRotate)
-		n.store.Erase()
+		n.erase()
 	},
 }
 
@@ -260,7 +260,7 @@ func TestAnErasureNeedsLessRoomThanTheEntriesThatItMoves(t *testing.T) {
 	})
 }
 
-func TestAPurgeWithAmpleSpaceTakesNoSnapshots(t *testing.T) {
+func TestAnErasureWithAmpleSpaceTakesNoSnapshots(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		n := newFiniteNode(t, 24)
 		n.load(20, scaledMiB/5, "x")

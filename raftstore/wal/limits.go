@@ -11,9 +11,8 @@ const (
 	lostFrames       = 1 << 32  // frame numbers skipped for frames that were lost at the end of the log
 	spareSegments    = 2        // emptied segments kept for reuse
 	copyForwardBytes = 1 << 20  // entries of a group in the oldest segment up to this size are copied; for more, a snapshot is taken
-	copiedPart       = 2        // in a crowded log, the groups share this part of a segment for their copies,
+	copiedPart       = 2        // in a crowded or shrinking log, the groups share this part of a segment for their copies,
 	sparsePart       = 4        // unless the entries that no snapshot covers fill at most this part of the log
-	tightBelow       = 2        // with less than this many times the minimum free, the same shares apply
 	tailBytes        = 4 << 20  // newest entries of a group that are kept in memory
 	nodeTailBytes    = 64 << 20
 	pressedTailBytes = 256 << 10       // the same when all groups have more than nodeTailBytes

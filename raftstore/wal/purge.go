@@ -12,6 +12,8 @@ type Purge struct {
 	log   *Log
 	after uint64 // the active segment when the purge began
 	below uint64 // segments with lower numbers are removed; 0 until Rotate succeeds
+
+	shrinks bool // its purpose is to gain space, not to erase
 }
 
 // PurgeAll begins a purge that includes the active segment.
@@ -26,7 +28,7 @@ func PurgeAll(w *Log) *Purge {
 func PurgeInactive(w *Log) *Purge {
 	active := w.current().number
 	w.pool.discardBelow(max(active, w.pool.reuseFrom.Load()))
-	return &Purge{log: w, below: active}
+	return &Purge{log: w, below: active, shrinks: true}
 }
 
 // HoldsDropped reports whether the files may contain entries of a dropped group, and no PurgeAll has begun since.
@@ -73,7 +75,7 @@ func (p *Purge) Advance(move func(l *GroupLog, release func() (needSnapshot bool
 	for _, s := range p.remaining() {
 		for _, id := range p.log.GroupIDs() {
 			if l := p.log.Group(id); l != nil {
-				move(l, func() bool { return l.Release(s) })
+				move(l, func() bool { return l.release(s, p.shrinks) })
 			}
 		}
 		p.log.flush() // an entry leaves the segment once its copy is durable

@@ -8,7 +8,10 @@ import (
 // Release removes the entries of this group from the oldest segment. Entries that a snapshot covers are dropped. If
 // only few others are left and the log has room, they are written again at the end of the log. Otherwise it returns
 // true: the group needs a snapshot. A covered last entry without room stays where it is.
-func (l *GroupLog) Release(oldest *segment) (needSnapshot bool) {
+func (l *GroupLog) Release(oldest *segment) (needSnapshot bool) { return l.release(oldest, false) }
+
+// release implements Release. shrinking says that the purpose is to gain space.
+func (l *GroupLog) release(oldest *segment, shrinking bool) (needSnapshot bool) {
 	l.mu.Lock()
 	rest := l.dropCovered(l.within(oldest))
 	var size, uncovered int64
@@ -19,7 +22,7 @@ func (l *GroupLog) Release(oldest *segment) (needSnapshot bool) {
 		}
 	}
 	l.mu.Unlock()
-	if size > 0 && (!l.wal.worthCopying(uncovered) || size > l.wal.room()) {
+	if size > 0 && (!l.wal.worthCopying(uncovered, shrinking) || size > l.wal.room()) {
 		return uncovered > 0
 	}
 	for _, index := range rest {
@@ -30,16 +33,15 @@ func (l *GroupLog) Release(oldest *segment) (needSnapshot bool) {
 }
 
 // worthCopying reports whether a group should copy so many bytes out of one segment, rather than take a snapshot. In a
-// crowded log or on a tight disk, the copies must take less space than they free, or the log would rewrite itself
-// without end.
-func (w *Log) worthCopying(size int64) bool {
+// crowded or shrinking log, the copies must take less space than they free, or the log would rewrite itself without end.
+func (w *Log) worthCopying(size int64, shrinking bool) bool {
 	if size > copyForwardBytes {
 		return false
 	}
 	w.mu.Lock()
 	segments, groups := int64(len(w.segments)), int64(len(w.groups))
 	w.mu.Unlock()
-	if free, least := w.disk.Free(); segments <= maxWALSegments && free >= tightBelow*least {
+	if segments <= maxWALSegments && !shrinking {
 		return true
 	}
 	withinShare := size*groups <= w.segmentBytes/copiedPart
