@@ -119,6 +119,7 @@ func (l load) prepare(b *testing.B, s *server) *crowd {
 	default:
 		c.gather(l.readers, oneTopic, "", 0)
 	}
+	c.rest() // a garbage collection that the connections began can outlast the warm-up
 	l.run(c, warm)
 	return c
 }

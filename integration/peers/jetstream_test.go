@@ -39,19 +39,7 @@ func serveJetStream(config string) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	o := &natsserver.Options{ServerName: c.Name, JetStream: true, StoreDir: c.Dir, NoSigs: true, NoLog: true, SyncAlways: c.SyncAlways}
-	o.LameDuckDuration, o.LameDuckGracePeriod = time.Second, 100*time.Millisecond // clients are not what a planned stop is measured by
-	o.Host, o.Port = hostPort(c.Client)
-	if c.WebSockets != "" {
-		o.JetStream, o.PingInterval, o.Websocket.NoTLS = false, time.Hour, true
-		o.Websocket.Host, o.Websocket.Port = hostPort(c.WebSockets)
-	}
-	o.Cluster.Name, o.Cluster.Advertise = "peers", c.Advertise
-	o.Cluster.Host, o.Cluster.Port = hostPort(c.Cluster)
-	for _, r := range c.Routes {
-		o.Routes = append(o.Routes, &url.URL{Scheme: "nats-route", Host: r})
-	}
-	s, err := natsserver.NewServer(o)
+	s, err := natsserver.NewServer(c.options())
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -62,6 +50,23 @@ func serveJetStream(config string) int {
 	}
 	s.Shutdown()
 	return 0
+}
+
+func (n jetStreamNode) options() *natsserver.Options {
+	o := &natsserver.Options{ServerName: n.Name, JetStream: true, StoreDir: n.Dir, NoSigs: true, NoLog: true, SyncAlways: n.SyncAlways}
+	o.LameDuckDuration, o.LameDuckGracePeriod = time.Second, 100*time.Millisecond // clients are not what a planned stop is measured by
+	o.Host, o.Port = hostPort(n.Client)
+	if n.WebSockets != "" {
+		o.JetStream = false
+		host, port := hostPort(n.WebSockets)
+		acceptWebSockets(o, host, port)
+	}
+	o.Cluster.Name, o.Cluster.Advertise = "peers", n.Advertise
+	o.Cluster.Host, o.Cluster.Port = hostPort(n.Cluster)
+	for _, r := range n.Routes {
+		o.Routes = append(o.Routes, &url.URL{Scheme: "nats-route", Host: r})
+	}
+	return o
 }
 
 // lameDuck is the line upon which a server hands its leaders over and stops.

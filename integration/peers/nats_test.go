@@ -62,11 +62,21 @@ func natsServer(p *process, name string, addrs childAddrs, target func(topic int
 	}
 }
 
+// acceptWebSockets makes a server accept WebSockets at an address, and never ping them during a benchmark. Whatever
+// PingInterval says, nats-server would ping each client 2 s after it connects, while its CPU is measured.
+func acceptWebSockets(o *natsserver.Options, host string, port int) {
+	o.Websocket = natsserver.WebsocketOpts{Host: host, Port: port, NoTLS: true}
+	o.PingInterval, o.DisableShortFirstPing = time.Hour, true
+}
+
+func singleNATSOptions() *natsserver.Options {
+	o := &natsserver.Options{Host: "127.0.0.1", Port: natsserver.RANDOM_PORT, NoSigs: true, NoLog: true, WriteDeadline: time.Minute}
+	acceptWebSockets(o, o.Host, natsserver.RANDOM_PORT)
+	return o
+}
+
 func serveNATS() (childAddrs, error) {
-	o := &natsserver.Options{
-		Host: "127.0.0.1", Port: natsserver.RANDOM_PORT, NoSigs: true, NoLog: true, PingInterval: time.Hour, WriteDeadline: time.Minute,
-		Websocket: natsserver.WebsocketOpts{Host: "127.0.0.1", Port: natsserver.RANDOM_PORT, NoTLS: true},
-	}
+	o := singleNATSOptions()
 	if dir := os.Getenv(storeVariable); dir != "" {
 		o.JetStream, o.StoreDir, o.SyncAlways = true, dir, true
 	}

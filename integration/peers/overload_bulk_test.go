@@ -85,7 +85,7 @@ func runReplace(t *trial) {
 		spare = t.start(agentOptions{})
 		waitLong(t, "the new node's replicas", func() error { return votingOn(t, admin, spare) })
 		t.report("duration", "%.0f s", time.Since(began).Seconds())
-		waitLong(t, "evenly spread leaders", func() error { return evenlyLed(t, admin) })
+		waitLong(t, "evenly spread leaders", func() error { return evenlyLed(t.Context(), admin) })
 	})
 	t.report("of those, handovers to the new node", "%d", t.elections()[spare])
 }

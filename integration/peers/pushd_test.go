@@ -20,7 +20,7 @@ type pushdTrio struct {
 	publishers []*client.Publisher // one per node
 }
 
-// startPushd runs three nodes and waits until each partition has its replicas. secure may be nil.
+// startPushd runs three nodes and waits until each partition has its replicas and its final leader. secure may be nil.
 func startPushd(b *testing.B, v build, secure *security) *pushdTrio {
 	b.Helper()
 	s := &pushdTrio{system: system{name: v.name()}}
@@ -37,6 +37,7 @@ func startPushd(b *testing.B, v build, secure *security) *pushdTrio {
 		s.publishers = append(s.publishers, p)
 	}
 	wait(b, "three replicas of each partition", func() error { return replicated(b.Context(), admin) })
+	wait(b, "evenly spread leaders", func() error { return evenlyLed(b.Context(), admin) })
 	s.publish = publishToPushd(s.publishers...)
 	return s
 }

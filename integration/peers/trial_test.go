@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -51,13 +52,13 @@ func (t *trial) startThree(o agentOptions) []*agent {
 	nodes := []*agent{t.start(o), t.start(o), t.start(o)}
 	admin := nodes[0].client(t.B).Admin()
 	wait(t.B, "three replicas of each partition", func() error { return replicated(t.Context(), admin) })
-	wait(t.B, "evenly spread leaders", func() error { return evenlyLed(t, admin) })
+	wait(t.B, "evenly spread leaders", func() error { return evenlyLed(t.Context(), admin) })
 	return nodes
 }
 
 // evenlyLed returns nil once no planned transfer of leadership is left, which would count as an election.
-func evenlyLed(t *trial, admin *client.Admin) error {
-	s, err := admin.Cluster(t.Context())
+func evenlyLed(ctx context.Context, admin *client.Admin) error {
+	s, err := admin.Cluster(ctx)
 	if err != nil {
 		return err
 	}

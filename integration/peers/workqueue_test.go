@@ -168,7 +168,7 @@ func inParallel(b *testing.B, n, goroutines int, do func(i int) error) {
 	must(b, errors.Join(failed...))
 }
 
-func must(b *testing.B, err error) {
+func must(b testing.TB, err error) {
 	b.Helper()
 	if err != nil {
 		b.Fatal(err)

@@ -18,22 +18,36 @@ var (
 func BenchmarkZones(b *testing.B) {
 	// The goroutines that wait in system calls must not take the processors from those that forward.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4 * runtime.NumCPU()))
+	b.Run("rate", measureZonesRate)
+	b.Run("latency", measureZonesLatency)
+}
+
+// measureZonesRate has no subscribers.
+func measureZonesRate(b *testing.B) {
 	rate := newTable("zones-rate", "Events stored per second across zones")
-	latency := newTable("zones-latency", "ms from publish to delivery across zones")
 	rate.more = true
+	paths := startAcross(b, cloudZones)
+	for round := range rounds(b) {
+		for _, p := range inTurn(round, paths) {
+			for _, publishers := range []int{12, 32} {
+				perSecond, _, _ := p.measure(b, pathSpan, func(span time.Duration) latencies { return p.load(b, pathReaders, publishers, span) })
+				rate.add(fmt.Sprint(publishers, " waiting publishers"), p.name, perSecond)
+			}
+		}
+	}
+	rate.write(b)
+}
+
+func measureZonesLatency(b *testing.B) {
+	latency := newTable("zones-latency", "ms from publish to delivery across zones")
 	b.Run("cloud", func(b *testing.B) {
 		paths := startAcross(b, cloudZones)
 		for round := range rounds(b) {
 			for _, p := range inTurn(round, paths) {
-				for _, publishers := range []int{12, 32} {
-					perSecond, _, _ := p.measure(b, pathSpan, func(span time.Duration) latencies { return p.load(b, pathReaders, publishers, span) })
-					rate.add(fmt.Sprint(publishers, " waiting publishers"), p.name, perSecond)
-				}
 				p.addSteady(b, latency, "400 events/s", 400)
 				p.addSteady(b, latency, "2,000 events/s, on saturated cores", 2000)
 			}
 		}
-		rate.write(b)
 	})
 	b.Run("slow", func(b *testing.B) {
 		paths := startAcross(b, slowZones)
