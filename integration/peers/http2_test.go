@@ -73,7 +73,7 @@ func gatherBrowsers(b *testing.B, s *server, path browserPath, costs *table) *br
 	c.gather(n)
 	costs.add(path.name+": KiB just after connecting", s.name, float64(s.proportionalBytes(b)-resident)/1024/float64(n))
 	c.deliver()
-	costs.add(path.name+": KiB without garbage", s.name, float64(liveBytes(b, s)-live)/1024/float64(n))
+	costs.add(path.name+": KiB after garbage collection", s.name, float64(liveBytes(b, s)-live)/1024/float64(n))
 	return c
 }
 
