@@ -36,7 +36,7 @@ type Group struct {
 	established   atomic.Uint64 // term in which this replica has applied all that earlier leaders committed
 	firstBarrier  firstBarrier
 	wantsSnapshot atomic.Bool
-	releasedAt    uint64                // owned by [Store.keep]: the applied index at the last snapshot that the log asked for
+	releasedAt    progress              // owned by [Store.keep]: at the last snapshot that the log asked for
 	quarantined   atomic.Pointer[error] // why the replica was quarantined
 	handovers     handovers
 

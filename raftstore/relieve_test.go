@@ -94,3 +94,41 @@ func TestAGroupThatCannotTakeASnapshotDoesNotPinTheLog(t *testing.T) {
 		c.node.machines[0].wait(t, want)
 	})
 }
+
+// slowMachine takes a second for each batch of entries.
+type slowMachine struct{ stateless }
+
+func (m slowMachine) Apply(entries []Entry) []any {
+	time.Sleep(time.Second)
+	return m.stateless.Apply(entries)
+}
+
+func TestASnapshotDuringAReplayIsNotAnIdleGroupsLast(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, func(o *Options) { o.SegmentBytes = 2 << 20 })
+		n := c.nodes["node-1"]
+		c.openAll(0)
+		c.leader(0)
+		for range 400 { // each segment has too much to copy
+			_, err := n.groups[0].Propose(t.Context(), make([]byte, 16<<10))
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.stop(n.id)
+		c.start(n.id)
+		_, err := n.store.OpenGroup(0, slowMachine{stateless{newEcho()}}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		n.store.Shrink()
+		time.Sleep(2 * shrinkPatience)
+		n.store.Erase()
+		time.Sleep(time.Minute)
+
+		if got := n.store.Stats().Segments; got != 1 {
+			t.Errorf("the log has %d segments after an erasure, want 1", got)
+		}
+	})
+}

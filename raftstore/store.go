@@ -313,6 +313,10 @@ func (s *Store) relieve() {
 	s.wal.Kick()
 }
 
+// progress is how far a group has applied its log. A snapshot covers what is done, and the barriers after that, which
+// the state machine never sees.
+type progress struct{ queued, done uint64 }
+
 // releaseOrSnapshot moves a group out of a log segment, with a snapshot if release asks for one. g is nil if the group
 // is closed. A group that has applied nothing since its last such snapshot would gain nothing from another.
 func (s *Store) releaseOrSnapshot(g *Group, release func() (needSnapshot bool)) {
@@ -320,7 +324,7 @@ func (s *Store) releaseOrSnapshot(g *Group, release func() (needSnapshot bool)) 
 	if !needSnapshot || g == nil {
 		return
 	}
-	applied := g.raft.AppliedIndex()
+	applied := progress{queued: g.raft.AppliedIndex(), done: g.machine.applied.Load()}
 	if applied == g.releasedAt {
 		return
 	}
