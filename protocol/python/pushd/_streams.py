@@ -1,13 +1,15 @@
 """The rules of resumable streams, which do no I/O. protocol/wire/testdata/streams.json has their test vectors.
 
-A stream is a topic: a start event, chunks that are JSON strings, and an end with the outcome. This writer ends each
-event's id with its intended offset, so that readers notice a lost chunk.
+A stream is a topic: a start event, chunks that are JSON strings, and an end with the outcome. A plain writer ends each
+event's id with its intended offset, so that readers notice a lost chunk. A start event with the payload "restart"
+begins the text again.
 """
 
 import codecs
 import json
 import time
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Literal
 from urllib.parse import urlencode
@@ -16,7 +18,7 @@ from uuid import uuid4
 from . import _arguments, _calls
 from ._cluster import RESPONSE_TIMEOUT, Cluster
 from ._errors import Error, InvalidArgument
-from ._events import Event, Gap, Published, read_event, read_published
+from ._events import Event, Gap, Published, read_ended, read_event, read_published
 from ._pages import Pages
 from ._steps import Request, Steps
 
@@ -25,6 +27,7 @@ MAX_UNACKNOWLEDGED_CHUNKS = 512  # then the writer stops reading its source
 MAX_UNACKNOWLEDGED_CHARACTERS = 8 * MAX_EVENT_CHARACTERS
 JOIN_SECONDS = 0.02  # between the starts of two requests, unless there is a backlog
 HEARTBEAT_SECONDS = 5.0  # a reader misses one that falls between its polls
+RESTART = "restart"  # the payload of a start event that replaces the text
 
 Outcome = Literal["complete", "stopped"]
 
@@ -64,18 +67,18 @@ class Outbox:
         due = self._last_request + HEARTBEAT_SECONDS if self.empty else self._last_chunk + JOIN_SECONDS
         return due - time.monotonic()
 
-    def claim(self) -> Steps[Pages | None]:
-        """Returns a subscription to the topic's end, or None if the stream was stopped before it began."""
+    def claim(self) -> Steps[Pages | Outcome]:
+        """Returns a subscription to restarts and the end, or the outcome of a stream that is not to be written."""
         try:
             start = yield from self._append(None, {"If-Match": '"0"'}, type="start")
         except Error as error:
             if error.code not in ("offset_mismatch", "topic_ended"):
                 raise
         else:
-            return Pages(self._cluster, self.topic, start.cursor, type="start")  # an end passes every filter
+            return self._starts_after(start)
         last, _ = yield from last_event(self._cluster, self.topic)
         if last and last.end and last.offset == 1:
-            return None
+            return "stopped"
         raise Error("stream_exists", f"the stream {self.topic} already exists", 409)
 
     def send(self) -> Steps[None]:
@@ -91,7 +94,7 @@ class Outbox:
             body = json.dumps(text, ensure_ascii=False).encode(errors="backslashreplace")  # of half a surrogate pair
             stored = yield from self._append(body, {"Content-Type": "application/json"})
             if stored.offset != self._offset:
-                raise Error("stream_failed", f"the stream {self.topic} was deleted or has a second writer", 409)
+                raise self._disturbed()
         elif time.monotonic() >= self._last_request + HEARTBEAT_SECONDS:
             yield from self._heartbeat()
         self._characters -= size
@@ -101,13 +104,24 @@ class Outbox:
     def complete(self) -> Steps[Outcome]:
         ended = yield from self._end("complete")
         if ended.duplicate:  # of another party's end, or of an earlier attempt
-            last, _ = yield from last_event(self._cluster, self.topic, ended.offset)
+            last, _ = yield from last_event(self._cluster, self.topic, known=lambda event: event.offset >= ended.offset)
             if not last or last.data != "complete":
                 return "stopped"
         return "complete"
 
     def fail(self) -> Steps[object]:
         return self._end("failed")
+
+    def outcome(self) -> Steps[Outcome]:
+        """Returns the outcome of a stream whose topic has ended while it was written."""
+        yield from ()
+        return "stopped"
+
+    def _starts_after(self, start: Published) -> Pages:
+        return Pages(self._cluster, self.topic, start.cursor, type="start")  # an end passes every filter
+
+    def _disturbed(self) -> Error:
+        return Error("stream_failed", f"the stream {self.topic} was deleted or has a second writer", 409)
 
     def _append(self, body: bytes | None, headers: dict[str, str], **query: str) -> Steps[Published]:
         self._last_request = time.monotonic()
@@ -137,15 +151,90 @@ class Outbox:
             raise
 
 
+class RestartingOutbox(Outbox):
+    """The outbox of one attempt at a stream. Each event after its restart requires the last offset to be its own."""
+
+    _restart: Published
+
+    def claim(self) -> Steps[Pages | Outcome]:
+        try:
+            self._restart = yield from self._publish(RESTART.encode(), {"Content-Type": "text/plain"}, type="start")
+        except Error as error:
+            if error.code != "topic_ended":
+                raise
+        else:
+            return self._starts_after(self._restart)
+        return self._outcome_of((yield from self._end_event()))
+
+    def complete(self) -> Steps[Outcome]:
+        headers = {"Content-Type": "text/plain", "If-Match": f'"{self._offset}"'}
+        request = Request("POST", f"/v1/topics/{self.topic}/end", b"complete", headers)
+        ended = yield from self._fenced(self._cluster.send(request, read_ended))
+        if ended.duplicate:  # a repeated end succeeds whatever its condition
+            return (yield from self.outcome())
+        return "complete"
+
+    def fail(self) -> Steps[None]:
+        """Leaves the topic open for the next attempt."""
+        yield from ()
+
+    def outcome(self) -> Steps[Outcome]:
+        """Only an end that directly follows this attempt's text is its outcome."""
+        end = yield from self._end_event()
+        if end and end.offset != self._offset + 1:
+            raise (yield from self._displaced())
+        return self._outcome_of(end)
+
+    def _append(self, body: bytes | None, headers: dict[str, str], **query: str) -> Steps[Published]:
+        stored = yield from self._fenced(self._publish(body, headers | {"If-Match": f'"{self._offset}"'}, **query))
+        if stored.epoch != self._restart.epoch:  # a new topic of this name has reached the same offset
+            raise self._disturbed()
+        return stored
+
+    def _publish(self, body: bytes | None, headers: dict[str, str], **query: str) -> Steps[Published]:
+        """A retry has the same id, and nodes deduplicate before they check a condition or the topic's end."""
+        self._last_request = time.monotonic()
+        path = f"{self._path}?{urlencode({'id': f'{self._writer}-{self._offset}'} | query)}"
+        stored = yield from self._cluster.send(Request("POST", path, body, headers), read_published)
+        self._offset = stored.offset
+        return stored
+
+    def _fenced(self, conditional: Steps[Published]) -> Steps[Published]:
+        try:
+            return (yield from conditional)
+        except Error as error:
+            if error.code != "offset_mismatch":
+                raise
+        raise (yield from self._displaced())
+
+    def _displaced(self) -> Steps[Error]:
+        """Returns why the topic's last event is not this attempt's."""
+        restart = yield from last_restart(self._cluster, self.topic)
+        return restarted(self.topic) if restart and restart.offset > self._restart.offset else self._disturbed()
+
+    def _end_event(self) -> Steps[Event | None]:
+        """Returns the end of a topic that is known to have ended, or None if it has expired or was deleted."""
+        last, _ = yield from last_event(self._cluster, self.topic, known=lambda event: event.end)
+        return last if last and last.end else None
+
+    def _outcome_of(self, end: Event | None) -> Outcome:
+        if not end or end.data == "failed":
+            state = "has failed" if end else "has ended and expired"
+            raise Error("stream_exists", f"the stream {self.topic} {state}; write to a new topic", 409)
+        return outcome_of(end)
+
+
 class Transcript:
     """What the events of a stream add to its text."""
 
-    def __init__(self, topic: str) -> None:
+    def __init__(self, topic: str, offset: int = 0) -> None:
+        """offset is that of the restart after which the reader begins."""
         self._topic = topic
-        self._offset = 0
+        self._offset = offset
         self._numbered = False
+        self._has_text = False
         self._pairs = codecs.getincrementaldecoder("utf-16-le")("replace")  # JavaScript may split one between chunks
-        self.ended = False
+        self.outcome: Outcome | None = None
 
     def read(self, item: Event | Gap) -> str:
         """Raises if the item fails the stream."""
@@ -154,18 +243,30 @@ class Transcript:
         self._offset += 1
         if isinstance(item, Gap) or item.offset != self._offset:
             raise self.gone()
+        if is_restart(item):
+            self._begin_again()
+            return ""
         if item.offset == 1:
             self._numbered = item.id.endswith(".1")
         if problem := self._problem(item):
             raise Error("stream_failed", f"the stream {self._topic} {problem}", 502)
-        self.ended = item.end
+        if item.end:
+            self.outcome = outcome_of(item)
         text = "" if item.end or item.type in ("start", "heartbeat") else item.data
-        return self._pairs.decode(text.encode("utf-16-le", "surrogatepass"), final=item.end)
+        decoded = self._pairs.decode(text.encode("utf-16-le", "surrogatepass"), final=item.end)
+        self._has_text |= bool(decoded)
+        return decoded
 
     def gone(self) -> Error:
         pattern = "".join(self._topic.rpartition(".")[:2]) + "**" if "." in self._topic else self._topic
         detail = f"part of the stream {self._topic} has expired or was deleted; a retention policy keeps it"
         return Error("events_gone", f"{detail}: pushctl policies set '{pattern}' --max-events unlimited", 410)
+
+    def _begin_again(self) -> None:
+        if self._has_text:
+            raise restarted(self._topic)
+        self._numbered = False
+        self._pairs.reset()
 
     def _problem(self, event: Event) -> str | None:
         if (event.data if event.end else event.type) == "failed":
@@ -183,12 +284,44 @@ class Transcript:
         return None
 
 
-def last_event(cluster: Cluster, topic: str, offset: int = 1) -> Steps[tuple[Event | None, bool]]:
-    """Returns the topic's last stored event, and whether the topic has ended. A lagging replica must have offset."""
+def is_restart(item: Event | Gap) -> bool:
+    return isinstance(item, Event) and item.type == "start" and item.data == RESTART and item.offset > 0
+
+
+def restarted(topic: str) -> Error:
+    return Error("stream_restarted", f"another attempt has replaced the text of the stream {topic}", 409)
+
+
+def outcome_of(end: Event) -> Outcome:
+    """For an end that is not a failure. Anyone may stop a stream, with any payload."""
+    return "complete" if end.data == "complete" else "stopped"
+
+
+def last_restart(cluster: Cluster, topic: str) -> Steps[Event | None]:
+    """Pages backward through the start events. A page has room for the end, which passes every filter."""
+
+    def read(page: Any) -> tuple[list[Event], dict[str, str] | None]:
+        older = {"before": page["before"], "epoch": page["epoch"]} if page.get("has_older") else None
+        return [read_event(envelope) for envelope in page["events"]], older
+
+    boundary: dict[str, str] | None = {"before": "latest"}
+    while boundary:
+        path = f"/v1/topics/{topic}/events?type=start&limit=2&{urlencode(boundary)}"
+        events, boundary = yield from cluster.send(Request("GET", path), read)
+        for event in reversed(events):
+            if is_restart(event):
+                return event
+    return None
+
+
+def last_event(
+    cluster: Cluster, topic: str, known: Callable[[Event], bool] = lambda _: True
+) -> Steps[tuple[Event | None, bool]]:
+    """Returns the topic's last stored event, and whether it has ended. That of a lagging replica must satisfy known."""
 
     def read(page: Any) -> tuple[Event | None, bool]:
         last = read_event(page["events"][-1]) if page["events"] else None
-        if not page["up_to_date"] and (not last or last.offset < offset):
+        if not page["up_to_date"] and not (last and known(last)):
             raise Error("no_leader", f"no node knows the state of the stream {topic}", 503)
         return last, page.get("ended", False)
 

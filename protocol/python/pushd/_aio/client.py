@@ -14,7 +14,7 @@ from .._events import Gap, LeasedEvent, Published, Scheduled
 from .._leases import Flag, read_options
 from .._pages import Pages
 from .._route import routes
-from .._streams import Outbox, Outcome
+from .._streams import Outbox, Outcome, RestartingOutbox
 from .driver import Driver
 from .stream_reader import StreamReader
 from .stream_writer import StreamWriter
@@ -164,24 +164,31 @@ class AsyncClient:
         self._driver.tasks.check_open()
         await _track(self._workers, Worker(self._driver, self._cluster, handler, options)).result()
 
-    async def write_stream(self, topic: str, chunks: AsyncIterable[str]) -> Outcome:
+    async def write_stream(self, topic: str, chunks: AsyncIterable[str], *, restart: bool = False) -> Outcome:
         """Stores the strings of chunks as a resumable stream, and closes chunks. It may join or split them.
 
         It returns "stopped" if someone else ends the topic. If chunks raises or the task is canceled, it ends the
         topic with "failed", and raises. If the topic has events, it raises stream_exists and leaves chunks alone.
         It needs the permissions pub, sub, hist and end.
+
+        With restart, it replaces the text of an open topic, whose earlier writer raises stream_restarted, and a
+        failure leaves the topic open. If the topic has ended, it returns that outcome without reading chunks, or
+        raises stream_exists if that is "failed".
         """
-        outbox = Outbox(self._cluster, topic)
+        if not isinstance(restart, bool):
+            raise InvalidArgument(f"restart must be True or False, not {_arguments.describe(restart)}")
+        outbox = (RestartingOutbox if restart else Outbox)(self._cluster, topic)
         if not isinstance(chunks, AsyncIterable):
             raise InvalidArgument(f"chunks must be an async iterable of str, not {_arguments.describe(chunks)}")
         self._driver.tasks.check_open()
         return await _track(self._writers, StreamWriter(self._driver, outbox, chunks)).result()
 
     def read_stream(self, topic: str, *, silence: float | timedelta = 120) -> StreamReader:
-        """Iterates over the text of a stream from its beginning, also after its end. Canceling a read loses nothing.
+        """Iterates over the text of a stream's last attempt, also after its end. Canceling a read loses nothing.
 
         A read raises no_such_topic for an unknown stream, stream_failed if its writer failed, events_gone if a part
-        has expired, and stream_stalled after silence seconds without a chunk or a heartbeat.
+        has expired, and stream_stalled after silence seconds without a chunk or a heartbeat. At stream_restarted,
+        discard the text and call read_stream again. After the last text, outcome is "complete" or "stopped".
         """
         return StreamReader(self._driver, self._cluster, topic, _arguments.seconds("silence", silence))
 

@@ -6,7 +6,7 @@ from .. import _arguments
 from .._cluster import POLL_WAIT, Cluster
 from .._errors import Error, InvalidArgument
 from .._pages import Pages
-from .._streams import Transcript, last_event
+from .._streams import Outcome, Transcript, last_event, last_restart
 from .driver import Driver
 from .tasks import Errand, join, stop
 
@@ -23,6 +23,11 @@ class StreamReader:
         self._found = False
         self._failure: Error | None = None  # of the stream itself, so every later read raises it
 
+    @property
+    def outcome(self) -> Outcome | None:
+        """How the stream has ended, once all of its text was read. It stays None after a failure."""
+        return self._transcript.outcome
+
     async def aclose(self) -> None:
         """Finishes the iteration, also if another task is waiting for text. The stream's writer continues."""
         await self._fetching.close()
@@ -37,7 +42,7 @@ class StreamReader:
         return self
 
     async def __anext__(self) -> str:
-        while not self._fetching.closed and not self._transcript.ended:
+        while not self._fetching.closed and not self._transcript.outcome:
             self._driver.tasks.check_open()
             if self._failure:
                 raise self._failure
@@ -64,9 +69,7 @@ class StreamReader:
 
     async def _fetch(self) -> None:
         if not self._found:
-            last, ended = await self._driver.run(last_event(self._cluster, self._topic))
-            if not last and not ended:
-                raise Error("no_such_topic", f"there is no stream {self._topic}", 404)
+            await self._find_beginning()
             self._found = True
         polling = self._driver.tasks.spawn(self._poll())
         try:
@@ -76,6 +79,17 @@ class StreamReader:
             polling.result()
         finally:
             await stop(polling)
+
+    async def _find_beginning(self) -> None:
+        last, ended = await self._driver.run(last_event(self._cluster, self._topic))
+        if not last and not ended:
+            raise Error("no_such_topic", f"there is no stream {self._topic}", 404)
+        if not last or last.offset == 1:
+            return
+        restart = await self._driver.run(last_restart(self._cluster, self._topic))
+        if restart:
+            self._pages = Pages(self._cluster, self._topic, restart.cursor)
+            self._transcript = Transcript(self._topic, restart.offset)
 
     async def _poll(self) -> None:
         """Returns at any event, such as a heartbeat."""

@@ -1,7 +1,7 @@
 """The writer behind AsyncClient.write_stream.
 
-One task reads the source, one watches for a stop, and one sends. Whatever ends the stream cancels only the first, so
-no request is cut off and the sender always knows what is stored.
+One task reads the source, one watches for a stop or a restart, and one sends. Whatever ends the stream cancels only the
+first, so no request is cut off and the sender always knows what is stored.
 """
 
 import asyncio
@@ -11,7 +11,7 @@ from collections.abc import AsyncIterable
 from .._cluster import POLL_WAIT, log
 from .._errors import Error
 from .._pages import Pages
-from .._streams import Outbox, Outcome
+from .._streams import Outbox, Outcome, is_restart, restarted
 from .driver import Driver
 from .tasks import CLEANUP_SECONDS, Signal, join, stop
 
@@ -24,6 +24,7 @@ class StreamWriter:
         self._copying: asyncio.Task[None] | None = None  # while it reads the source
         self._reading = True  # more chunks may come
         self._stopped = False  # someone else has ended the topic
+        self._replaced = False  # another writer has restarted the stream
         self._failure: BaseException | None = None
         self._changed, self._acknowledged = Signal(), Signal()
         self.task = driver.tasks.spawn(self._write())
@@ -39,15 +40,15 @@ class StreamWriter:
         return self.task.result()
 
     async def finish(self) -> None:
-        """Fails the stream. During an outage, that continues in the background."""
+        """Fails the stream, or this attempt at it. During an outage, that continues in the background."""
         self._halt(Error("closed", f"the client was closed while it wrote the stream {self._outbox.topic}", 400))
         await join(self.task, CLEANUP_SECONDS)
 
     async def _write(self) -> Outcome:
         ending = await self._driver.run(self._outbox.claim())
-        if not ending:
+        if not isinstance(ending, Pages):
             await _close(self._chunks)
-            return "stopped"
+            return ending
         copying = self._driver.tasks.spawn(self._copy())
         watching = self._driver.tasks.spawn(self._watch(ending))
         try:
@@ -87,21 +88,22 @@ class StreamWriter:
                 await _close(self._chunks)
 
     async def _watch(self, ending: Pages) -> None:
-        """A silent source publishes nothing, so only a subscription notices a stop at once."""
+        """A silent source publishes nothing, so only a subscription notices a stop or a restart at once."""
         try:
-            while not ending.ended:
+            while not ending.ended and not self._replaced:
                 ending.pending.clear()
                 await self._driver.run(ending.poll(POLL_WAIT))
+                self._replaced = any(map(is_restart, ending.pending))
         except Error as error:
             log.warning("the stream %s notices a stop only when it publishes: %s", self._outbox.topic, error)
             return
-        self._stopped = True
-        self._halt()
+        self._stopped |= ending.ended
+        self._halt(restarted(self._outbox.topic) if self._replaced else None)
 
     async def _send(self) -> None:
         """Sends until nothing is left. What preceded a failure of the source is kept."""
         try:
-            while not self._stopped and (self._reading or not self._outbox.empty):
+            while not self._stopped and not self._replaced and (self._reading or not self._outbox.empty):
                 if self._reading and (delay := self._outbox.seconds_until_due()) > 0:
                     await self._changed.wait(delay)
                 else:
@@ -115,9 +117,10 @@ class StreamWriter:
 
     async def _end(self) -> Outcome:
         if self._failure is None:
-            return "stopped" if self._stopped else await self._driver.run(self._outbox.complete())
+            return await self._driver.run(self._outbox.outcome() if self._stopped else self._outbox.complete())
         try:
-            await self._driver.run(self._outbox.fail())
+            if not self._replaced:
+                await self._driver.run(self._outbox.fail())
         except Error as error:
             log.warning("the stream %s could not be ended: %s", self._outbox.topic, error)
         raise self._failure

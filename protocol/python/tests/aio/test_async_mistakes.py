@@ -55,7 +55,11 @@ ASYNC_TABLE = {name: TABLE[name] for name in ("publish", "end", "cancel_schedule
     "AsyncClient": TABLE["Client"] | {"token": (..., [b"abc", "Bearer abc", *NOT_CALLBACKS])},
     "subscribe": TABLE["subscribe"] | {"on_gap": (..., ["error", *NOT_CALLBACKS, lambda: None])},
     "consume": TABLE["consume"] | {"handler": (coroutine, [None, *NOT_CALLBACKS, *BLOCKING])},
-    "write_stream": {"topic": ("a", [*NOT_TOPICS, "a.*"]), "chunks": (stream(), [None, "a", ["a"], stream])},
+    "write_stream": {
+        "topic": ("a", [*NOT_TOPICS, "a.*"]),
+        "chunks": (stream(), [None, "a", ["a"], stream]),
+        "restart": (..., ["false", 2]),
+    },
     "read_stream": {"topic": ("a", [*NOT_TOPICS, "a.*"]), "silence": (..., [None, "30s", *NOT_SECONDS])},
 }
 

@@ -9,8 +9,9 @@ from async_case import AsyncCase, Source, text_of, until
 from fake import DROP, HANG, PATIENCE, PUBLISHED, envelope, page, problem
 from pushd._streams import MAX_EVENT_CHARACTERS, MAX_UNACKNOWLEDGED_CHUNKS
 
-VECTORS = json.loads((Path(__file__).parents[3] / "wire/testdata/streams.json").read_bytes())["cases"]
+VECTORS = json.loads((Path(__file__).parents[3] / "wire/testdata/streams.json").read_bytes())
 START = envelope(1, id="w.1", type="start", data="")
+RESTART = envelope(3, type="start", data="restart", cursor="C3")
 
 
 class FalsyError(Exception):
@@ -115,6 +116,15 @@ class Writing(AsyncCase):
         source.put("a")
         self.assertEqual((await writing, source.closed, self.ends()), ("stopped", True, []))
 
+    async def test_an_attempt_waits_for_a_replica_that_has_the_end(self):
+        behind, current = events(RESTART, up_to_date=False), events(envelope(4, data="complete", end=True))
+        node = self.node(problem(409, "topic_ended"), behind, current)
+        self.assertEqual(await self.client(node.url).write_stream("a", Source(), restart=True), "complete")
+
+    async def test_an_end_that_has_expired_is_no_outcome(self):
+        node = self.node(problem(409, "topic_ended"), events(ended=True))
+        await self.assert_raises("stream_exists", self.client(node.url).write_stream("a", Source(), restart=True))
+
     async def test_a_duplicate_end_is_its_own_or_a_stop(self):
         for outcome in "complete", "stopped":
             duplicate, last = (200, PUBLISHED[1] | {"duplicate": True}), events(envelope(2, data=outcome, end=True))
@@ -155,16 +165,43 @@ class Writing(AsyncCase):
 
 
 class Reading(AsyncCase):
-    def read(self, *responses, **options):
-        self.fake = self.node(*responses)
+    def read(self, *responses, backward=None, **options):
+        """Without backward pages, the node finds no restart."""
+        forward, backward = list(responses), list(backward or [events()])
+
+        def respond(seen):
+            script = backward if "before" in seen.query else forward
+            return script.pop(0) if len(script) > 1 else script[0]
+
+        self.fake = self.node(respond)
         return self.client(self.fake.url).read_stream("a", **options)
 
     async def test_the_shared_vectors(self):
-        self.assertGreater(len(VECTORS), 20)
-        for case in VECTORS:
+        self.assertGreater(len(VECTORS["cases"]), 20)
+        for case in VECTORS["cases"] + [case | case["following"] for case in VECTORS["restarts"]]:
             with self.subTest(case["name"]):
                 stream = events(*(envelope(offset) | event for offset, event in enumerate(case["events"], 1)))
                 self.assertEqual(await text_of(self.read(stream)), (case["text"], case["error"]))
+
+    async def test_the_search_for_a_restart_continues_past_an_empty_page(self):
+        end = envelope(5, data="complete", end=True)
+        older = {"has_older": True, "epoch": 7}
+        backward = [events(end, before=5, **older), events(before=4, **older), events(RESTART, before=3, **older)]
+        reader = self.read(events(end), events(envelope(4, data="new"), end), backward=backward)
+        self.assertEqual(await text_of(reader), ("new", None))
+        asked = [[seen.query.get(name) for name in ("before", "epoch", "after")] for seen in self.fake.seen[1:]]
+        self.assertEqual(
+            asked, [[["latest"], None, None], [["5"], ["7"], None], [["4"], ["7"], None], [None, None, ["C3"]]]
+        )
+
+    async def test_a_restart_discards_half_a_surrogate_pair(self):
+        chunks = envelope(2, id="w.2", data="\ud83d"), RESTART, envelope(4, data="new"), envelope(5, end=True)
+        self.assertEqual(await text_of(self.read(events(START, *chunks))), ("new", None))
+
+    async def test_a_reader_that_was_closed_has_no_outcome(self):
+        async with self.read(events(START, envelope(2, id="w.2", data="a"), envelope(3, end=True))) as reader:
+            await anext(reader)
+        self.assertEqual((await text_of(reader), reader.outcome), (("", None), None))
 
     async def test_half_a_surrogate_pair_is_replaced(self):
         texts = ["\ude00a\ud83d", "b\ud83d"]
