@@ -144,6 +144,7 @@ var staticRoutes = sync.OnceValue(func() []Route {
 	list := []Route{
 		Page("/pushd.js", forAnyPage(embedded("pushd.js", js.Bundle()))),
 		Page("/pushd-live-state.js", forAnyPage(embedded("pushd-live-state.js", js.LiveState()))),
+		Page("/pushd-live-stream.js", forAnyPage(embedded("pushd-live-stream.js", js.LiveStream()))),
 		Page("/pushd-push.js", forAnyPage(embedded("pushd-push.js", js.Push()))),
 		Page("/pushd-push-worker.js", forAnyPage(embedded("pushd-push-worker.js", js.PushWorker()))),
 		recovery,

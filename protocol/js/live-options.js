@@ -1,6 +1,6 @@
-// The options that LiveState and useLiveState share.
+// The arguments that LiveState and LiveStream share with their hooks.
 
-import { ANY, FUNCTION, STRING, record, required } from "./arguments.js";
+import { ANY, FUNCTION, STRING, kind, milliseconds, record, required } from "./arguments.js";
 import { SUBSCRIBE } from "./signatures.js";
 
 /** @import { Kind } from "./arguments.js" */
@@ -26,3 +26,9 @@ export const LIVE_OPTIONS = {
   },
   ...SUBSCRIPTION_OPTIONS,
 };
+
+/** A pattern would mix streams. */
+export const STREAM_TOPIC = kind("the name of one topic", (value) => (typeof value === "string" && /^[^*,]+$/.test(value) ? value : undefined));
+
+/** @type {Record<string, Kind>} */
+export const STREAM_OPTIONS = { silenceMs: milliseconds(1), via, pollMs };

@@ -4,3 +4,8 @@ package js
 func LiveState() []byte {
 	return concatenate("bytes.js", "wire.js", "live-options.js", "live-state.js")
 }
+
+// LiveStream returns the module of LiveStream as a single file.
+func LiveStream() []byte {
+	return concatenate("bytes.js", "wire.js", "live-options.js", "transcript.js", "live-stream.js")
+}

@@ -6,13 +6,15 @@
 import { useEffect, useInsertionEffect, useMemo, useRef, useSyncExternalStore } from "react";
 import { FLAG, lenient, notNull, numeric, pick, record, signature, unlessFalse } from "./arguments.js";
 import { Filter } from "./filter.js";
-import { LIVE_OPTIONS } from "./live-options.js";
+import { LIVE_OPTIONS, STREAM_OPTIONS, STREAM_TOPIC } from "./live-options.js";
 import { LiveState } from "./live-state.js";
+import { LiveStream } from "./live-stream.js";
 import { useSource } from "./react-store.js";
 import { CLIENT, FILTER_NAMES, MEMBER, SUBSCRIBE, SUBSCRIBE_NAMES, TOPICS } from "./signatures.js";
 import { Members } from "./subscription.js";
 
 /** @import { LiveInitial, LiveOptions, LiveSnapshot } from "./live-state.js" */
+/** @import { LiveStreamOptions, StreamSnapshot } from "./live-stream.js" */
 /** @import { Client, ConnectionState, Member, PushdEvent, State, SubscribeOptions, Subscription } from "./pushd.js" */
 /** @import { Arguments } from "./react-store.js" */
 
@@ -37,6 +39,11 @@ const presenceArguments = signature("usePresence", { client: TARGET.client, topi
 const liveArguments = signature("useLiveState", {
   ...TARGET,
   options: record({ ...LIVE_OPTIONS, enabled: ENABLED }, { ...FILTER_NAMES, refused: [...FILTER_NAMES.refused, PAUSE] }),
+});
+const streamArguments = signature("useStream", {
+  client: TARGET.client,
+  topic: unlessFalse(STREAM_TOPIC),
+  options: record({ ...STREAM_OPTIONS, enabled: ENABLED }, { refused: [PAUSE] }),
 });
 
 /**
@@ -159,6 +166,25 @@ export function useLiveState(client, topics, options) { // eslint-disable-line n
     reload: () => source.current?.reload(),
   }), [source]);
   return useMemo(() => ({ ...snapshot, ...actions }), [snapshot, actions]);
+}
+
+/**
+ * Follows a resumable stream while the component is mounted. A component that was hidden keeps its text, and reads an unfinished stream again.
+ * @param {Client|null|undefined} client @param {string|null|undefined} topic @param {LiveStreamOptions & {enabled?: boolean}} [options]
+ * @returns {StreamSnapshot}
+ */
+export function useStream(client, topic, options) { // eslint-disable-line no-unused-vars -- the signature reads arguments
+  const [given, name, { enabled = true, silenceMs, via, pollMs }] = streamArguments(arguments), settings = { silenceMs, via, pollMs };
+  return useSource("useStream", { target: targetOf(given, name ? [name] : [], enabled), settings }, {
+    blank: /** @type {StreamSnapshot} */ ({ text: "", status: "waiting", error: undefined }),
+    start(client, output) {
+      const shown = output.get();
+      if (shown.status === "complete" || shown.status === "stopped") return { close() {} };
+      const live = new LiveStream(client, name, { ...settings, onChange: output.set });
+      live.snapshot = shown; // so that only differences from it are reported
+      return live;
+    },
+  })[0];
 }
 
 /**

@@ -1,14 +1,12 @@
-// Resumable streams with the interface of the npm package resumable-stream.
-//
-// A stream is a topic: a start event, a JSON string per chunk, and an end event with the outcome. JSON keeps a surrogate
-// pair intact that is split between chunks. This writer ends each event's id with its intended offset, so readers notice
-// a lost chunk; other writers need not. protocol/wire/testdata/streams.json has the format's test vectors.
-// While its source is silent, a writer publishes ephemeral heartbeats, so readers time out only if the writer is gone.
+// Resumable streams with the interface of the npm package resumable-stream. transcript.js has their format, and
+// stream-writer.js their writers.
 
 import { CALLBACK, FLAG, FUNCTION, having, kind, milliseconds, numeric, record, required, signature } from "./arguments.js";
-import { PushdError, SEGMENT, backoff, escapeSegment, newID, sleep, startTimer } from "./wire.js";
+import { PlainWriter, RestartingWriter, endStream, lastPage } from "./stream-writer.js";
+import { SILENCE_MS, Transcript, closedError, expiredError, isRestart, lastRestart, restartedError } from "./transcript.js";
+import { PushdError, SEGMENT, escapeSegment, onAbort, startTimer } from "./wire.js";
 
-/** @import { Client, PushdEvent } from "./pushd.js" */
+/** @import { Client } from "./pushd.js" */
 
 /**
  * @typedef {object} ResumableStreamOptions
@@ -18,25 +16,22 @@ import { PushdError, SEGMENT, backoff, escapeSegment, newID, sleep, startTimer }
  * @property {((writing: Promise<unknown>) => void) | null} [waitUntil] keeps a serverless function alive while it writes
  * @property {(id: string) => unknown} [onStop] called in the writer's process when its stream is stopped; abort the model here
  * @property {boolean} [replayEnded] resuming an ended stream yields its chunks instead of null
+ * @property {boolean} [restart] for jobs that are retried: a writer replaces the text of a stream that has not ended, and leaves it open after a failure
  * @property {number} [silenceMs] a reader fails after so long without a chunk or the writer's heartbeat; 120000 by default
  *
  * @typedef {object} ResumableStreamContext
  * @property {(id: string, makeStream: () => ReadableStream<string>, skipCharacters?: number) => Promise<ReadableStream<string> | null>} createNewResumableStream
  *   Resolves once any process can resume the stream, which is written whether or not the result is read. It fails with
- *   stream_exists if the id is taken, and returns null if the stream was stopped before it began
+ *   stream_exists if the id is taken, and returns null if the stream was stopped before it began. With restart, it returns
+ *   null if the stream is complete or stopped, and the result fails with the writer's error: read it to wait for the outcome
  * @property {(id: string, skipCharacters?: number) => Promise<ReadableStream<string> | null | undefined>} resumeExistingStream
- *   All chunks from the beginning; undefined if the stream is unknown, null if it has ended
+ *   All chunks from the beginning or the last restart; undefined if the stream is unknown, null if it has ended
  * @property {(id: string, makeStream: () => ReadableStream<string>, skipCharacters?: number) => Promise<ReadableStream<string> | null>} resumableStream
  *   Creates the stream, or resumes it if it exists
  * @property {(id: string) => Promise<null | true | "DONE">} hasExistingStream
  * @property {(id: string) => Promise<void>} stop Ends the stream from any process. Its readers finish without an error
  */
 
-const MAX_CHUNK_LENGTH = 8192; // characters per event; a longer chunk is split
-const MAX_UNACKNOWLEDGED = 256; // events; then the writer stops reading its source
-const STREAM_TRIES = 10; // outlasts the election of a leader
-const SILENCE_MS = 120000;
-const LONGEST_HEARTBEAT_MS = 10000; // readers may have a shorter silenceMs than the writer
 const PREFIX = /^[\w:~@=-]+(\.[\w:~@=-]+)*\.?$/; // a wildcard would read the streams of other prefixes
 
 const contextArguments = signature("createResumableStreamContext", {
@@ -46,6 +41,7 @@ const contextArguments = signature("createResumableStreamContext", {
     waitUntil: CALLBACK,
     onStop: CALLBACK,
     replayEnded: FLAG,
+    restart: FLAG,
     silenceMs: milliseconds(1),
   }, { aliases: { keyPrefix: "prefix" }, refused: [[/prefix|^(namespace|tenant|scope)/, "separate streams with prefix", "prefix"]] }),
 });
@@ -74,27 +70,30 @@ export function createResumableStreamContext(options) {
   const open = (/** @type {string} */ id) => new StoredStream(id, `${prefix.replace(/\.$/, "")}.${escapeSegment(id)}`, options);
   /** @type {ResumableStreamContext} */
   const context = {
-    async createNewResumableStream(id, makeStream, skipCharacters) {
-      const stream = open(id);
-      return await stream.create(makeStream) ? stream.read(skipCharacters) : null;
-    },
+    createNewResumableStream: (id, makeStream, skipCharacters) => open(id).create(makeStream, skipCharacters, !options.restart),
     async resumeExistingStream(id, skipCharacters) {
       const stream = open(id), state = await stream.state();
       if (!state) return undefined;
       return state === "DONE" && !replayEnded ? null : stream.read(skipCharacters);
     },
-    resumableStream: (id, makeStream, skipCharacters) => context.createNewResumableStream(id, makeStream, skipCharacters).catch(async (err) => {
+    resumableStream: (id, makeStream, skipCharacters) => open(id).create(makeStream, skipCharacters, true).catch(async (err) => {
       if (err?.code !== "stream_exists") throw err;
       return await context.resumeExistingStream(id, skipCharacters) ?? null;
     }),
     hasExistingStream: async (id) => open(id).state(),
-    stop: async (id) => void await open(id).end("stopped"),
+    stop: async (id) => void await endStream(options.client, open(id).topic, "stopped"),
   };
   return /** @type {any} */ (Object.fromEntries(Object.entries(METHODS).map(([name, parameters]) => {
     const check = signature(name, parameters);
     return [name, async (/** @type {unknown[]} */ ...args) => /** @type {any} */ (context)[name](...check(args))];
   })));
 }
+
+/**
+ * @typedef {object} Attempt what a writer's own reader knows
+ * @property {number} restart the offset of the writer's restart; 0 for a plain writer
+ * @property {AbortSignal} [failed] aborts with an error that the topic does not show
+ */
 
 /** The topic of one stream. */
 class StoredStream {
@@ -104,125 +103,42 @@ class StoredStream {
     this.topic = topic;
     this.options = options;
     this.client = options.client;
-    this.writer = newID();
-    this.offset = 0; // of the last event written
-  }
-
-  /** The page with the last event. A replica without a leader may not know the stream yet, which must not pass for unknown. */
-  async lastPage() {
-    for (let attempt = 1; attempt <= STREAM_TRIES; attempt++) {
-      const page = await this.client.history(this.topic, { after: "-1" });
-      if (page.up_to_date || page.events.length) return page;
-      await sleep(backoff(attempt));
-    }
-    throw new PushdError("no_leader", `no node knows whether the stream ${this.topic} exists`, 503);
   }
 
   /** @returns {Promise<null | true | "DONE">} */
   async state() {
-    const { events, ended } = await this.lastPage();
+    const { events, ended } = await lastPage(this.client, this.topic);
     return ended || events.at(-1)?.end ? "DONE" : events.length > 0 || null;
   }
 
-  /** @param {string} outcome */
-  end(outcome) { return this.client.end(this.topic, outcome, { tries: STREAM_TRIES }); }
-
-  /** @param {string|undefined} data @param {import("./pushd.js").PublishOptions} options */
-  append(data, options) { return this.client.publish(this.topic, data, { id: `${this.writer}.${++this.offset}`, tries: STREAM_TRIES, ...options }); }
-
-  /** Claims the topic and starts writing; false if it was stopped before it began. @param {() => ReadableStream<string>} makeStream */
-  async create(makeStream) {
-    let start, source;
-    try {
-      start = await this.append(undefined, { type: "start", ifMatch: 0 });
-    } catch (/** @type {any} */ err) {
-      if (err?.code !== "offset_mismatch" && err?.code !== "topic_ended") throw err;
-      const [last] = (await this.lastPage()).events;
-      if (!last?.end || last.offset !== 1) throw new PushdError("stream_exists", `the stream ${this.topic} already exists`, 409);
-      this.stopped();
-      return false;
-    }
+  /**
+   * Claims the topic and starts writing. It returns null if there is nothing left to write.
+   * @param {() => ReadableStream<string>} makeStream @param {number | undefined} skipCharacters @param {boolean} exclusive the topic must be new
+   */
+  async create(makeStream, skipCharacters, exclusive) {
+    const { restart, waitUntil } = this.options, writer = new (restart ? RestartingWriter : PlainWriter)(this.id, this.topic, this.options);
+    const start = await writer.claim(exclusive);
+    if (!start) return null;
+    let source;
     try {
       source = makeStream().getReader();
     } catch (err) {
-      await this.finish("failed");
+      await writer.abandon();
       throw err;
     }
-    const writing = this.write(source, start.cursor);
-    this.options.waitUntil?.(writing);
-    return true;
-  }
-
-  async stopped() {
-    try {
-      await this.options.onStop?.(this.id);
-    } catch (err) {
-      console.error(err);
-    }
-  }
-
-  /** Copies the source and ends the topic. It never rejects. @param {ReadableStreamDefaultReader<string>} source @param {string} [cursor] */
-  async write(source, cursor = "earliest") {
-    const halt = new AbortController(), { signal } = halt;
-    const stop = new PushdError("topic_ended", "stopped", 409), isStop = () => signal.reason?.code === stop.code;
-    signal.addEventListener("abort", () => {
-      if (isStop()) this.stopped();
-      source.cancel().catch(() => {}); // not awaited: a branch of a tee waits for the other
+    const failure = new AbortController();
+    const stream = this.read(skipCharacters, restart ? { restart: writer.offset, failed: failure.signal } : { restart: 0 });
+    const writing = writer.write(source, start.cursor, (err) => {
+      if (!restart || !stream.locked) console.error(`pushd: the stream ${this.topic} failed:`, err);
+      failure.abort(err);
     });
-    // A silent source publishes nothing, so only a subscription notices a stop. End events pass every filter.
-    const watcher = this.client.subscribe(this.topic, { after: cursor, types: "start", onGap() {}, onEvent: ({ end }) => end && halt.abort(stop) });
-    const copied = new AbortController();
-    this.sendHeartbeats(copied.signal);
-    await this.copy(source, halt).catch((err) => halt.abort(err));
-    copied.abort();
-    watcher.close();
-    if (isStop()) return;
-    if (signal.aborted) console.error(`pushd: the stream ${this.topic} failed:`, signal.reason);
-    await this.finish(signal.aborted ? "failed" : "complete");
+    waitUntil?.(writing);
+    return stream;
   }
 
-  /** The payload is empty, so that a page which appends every event's data is unaffected. @param {AbortSignal} signal */
-  async sendHeartbeats(signal) {
-    const intervalMs = Math.min((this.options.silenceMs ?? SILENCE_MS) / 4, LONGEST_HEARTBEAT_MS);
-    while (!signal.aborted) {
-      const { offset } = this;
-      await sleep(intervalMs, signal);
-      if (signal.aborted || offset !== this.offset) continue;
-      await this.client.publish(this.topic, "", { type: "heartbeat", ack: "none", signal }).catch(() => {}); // the next one replaces it
-    }
-  }
-
-  /** Ends the topic. If it cannot, as without the permission end, an event that is not a chunk makes the readers fail. @param {string} outcome */
-  async finish(outcome) {
-    try {
-      await this.end(outcome);
-    } catch (err) {
-      console.error(`pushd: the stream ${this.topic} could not be ended:`, err);
-      await this.client.publish(this.topic, "", { type: "failed" }).catch(console.error);
-    }
-  }
-
-  /** @param {ReadableStreamDefaultReader<string>} source @param {AbortController} halt aborted by the first failed publish */
-  async copy(source, halt) {
-    /** @type {Promise<unknown>[]} */
-    const unacknowledged = [], { signal } = halt;
-    try {
-      for (let chunk; !(chunk = await source.read()).done;) {
-        if (typeof chunk.value !== "string") throw new TypeError("a resumable stream takes strings; pipe bytes through a TextDecoderStream");
-        for (let at = 0; at < chunk.value.length && !signal.aborted; at += MAX_CHUNK_LENGTH) {
-          const data = JSON.stringify(chunk.value.slice(at, at + MAX_CHUNK_LENGTH));
-          unacknowledged.push(this.append(data, { contentType: "application/json", signal }).catch((err) => halt.abort(err)));
-          if (unacknowledged.length >= MAX_UNACKNOWLEDGED) await unacknowledged.shift();
-        }
-      }
-    } finally {
-      await Promise.all(unacknowledged); // what preceded a failure of the source is kept
-    }
-  }
-
-  /** A stream of all chunks, which subscribes when it is first read. @returns {ReadableStream<string>} */
-  read(skipCharacters = 0) {
-    const cancelled = new AbortController(), chunks = this.chunks(skipCharacters, cancelled.signal);
+  /** A stream of all chunks, which subscribes when it is first read. @param {number} [skipCharacters] @param {Attempt} [own] @returns {ReadableStream<string>} */
+  read(skipCharacters = 0, own = undefined) {
+    const cancelled = new AbortController(), chunks = this.chunks(skipCharacters, cancelled.signal, own);
     return new ReadableStream({
       async pull(controller) {
         const { done, value } = await chunks.next();
@@ -234,31 +150,37 @@ class StoredStream {
     }, { highWaterMark: 0 });
   }
 
-  /** @param {number} skip characters @param {AbortSignal} cancelled @returns {AsyncGenerator<string, void>} */
-  async *chunks(skip, cancelled) {
-    const { topic, options: { silenceMs = SILENCE_MS } } = this;
-    const expired = new PushdError("events_gone", `part of the stream ${topic} has expired or was deleted; a retention policy keeps it: ` +
-      `pushctl policies set '${topic.replace(/[^.]*$/, "**")}' --max-events unlimited`, 410);
-    let failure = new PushdError("closed", `the client was closed while it read the stream ${topic}`, 400), offset = 0, numbered = false;
-    const subscription = this.client.subscribe(topic, { after: "earliest", onGap: () => fail(expired) });
-    const fail = (/** @type {PushdError} */ err) => { failure = err; subscription.close(); };
+  /** @param {number} skip characters @param {AbortSignal} cancelled @param {Attempt} [own] @returns {AsyncGenerator<string, void>} */
+  async *chunks(skip, cancelled, own) {
+    if (own?.failed?.aborted) throw own.failed.reason;
+    const { client, topic, options: { silenceMs = SILENCE_MS } } = this;
+    let /** @type {unknown} */ failure = closedError(topic), /** @type {Transcript | undefined} */ transcript;
+    let committed = skip > 0; // the caller has text of one attempt
+    const subscription = client.subscribe(topic, { after: "earliest", onGap: async (gap) => (await located).survives(gap) || fail(expiredError(topic)) });
+    /** @type {Promise<Transcript>} */
+    const located = Promise.resolve(own?.restart ?? lastRestart(client, topic, subscription.closer.signal)).then((first) => new Transcript(topic, first));
+    /** @type {(err: unknown) => void} */
+    const fail = (err) => { failure = err; subscription.close(); };
     const watch = () => silenceMs < Infinity && startTimer(() => fail(new PushdError("stream_stalled", `the stream ${topic} was silent for ${silenceMs} ms; its writer may have crashed`, 504)), silenceMs);
     let timer = watch();
-    cancelled.addEventListener("abort", () => subscription.close());
+    onAbort(cancelled, () => subscription.close());
+    onAbort(own?.failed, () => fail(own?.failed?.reason));
     try {
       for await (const event of subscription) {
         clearTimeout(timer);
-        if (event.offset !== undefined) { // ephemeral events are not part of the stream
-          if (event.offset !== ++offset) throw expired;
-          if (offset === 1) numbered = event.id.endsWith(".1");
-          const text = textOf(event, numbered, topic);
+        transcript ??= await located;
+        if (subscription.closed) break;
+        if (transcript.includes(event)) {
+          if (isRestart(event) && replaces(Number(event.offset), committed, own)) throw restartedError(topic);
+          const text = transcript.read(event);
           if (event.end) return;
+          committed ||= text !== "";
           if (text.length > skip) yield text.slice(skip);
           skip = Math.max(0, skip - text.length);
         }
         timer = watch();
       }
-      throw subscription.ended ? expired : failure;
+      throw subscription.error ?? (subscription.ended ? expiredError(topic) : failure);
     } finally {
       clearTimeout(timer);
     }
@@ -266,19 +188,7 @@ class StoredStream {
 }
 
 /**
- * What a stored event adds to the text of its stream. It throws if the event fails the stream.
- * @param {PushdEvent} event @param {boolean} numbered whether the stream's ids end with their offsets @param {string} topic @returns {string}
+ * Whether a restart fails a reader. No text precedes one that follows the start directly, as that of a queued job does.
+ * @param {number} offset the restart's @param {boolean} committed the reader's caller has text @param {Attempt} [own]
  */
-function textOf({ offset, id, type, data, end }, numbered, topic) {
-  const failure = (/** @type {string} */ message) => new PushdError("stream_failed", message, 502);
-  if (end ? data === "failed" : type === "failed") throw failure(`the writer of the stream ${topic} failed; see its log`);
-  if (end) return ""; // anyone may stop a stream, so its id has no number
-  if (numbered && !id.endsWith(`.${offset}`)) {
-    throw failure(`the stream ${topic} has lost a chunk or has a second writer: its first id ends with .1, but event ${offset} has the id ${JSON.stringify(id)}`);
-  }
-  if (offset === 1 && type !== "start" && !numbered) throw failure(`the stream ${topic} has no start event; its topic may have been deleted while it was written`);
-  if (type === "start" && offset !== 1) throw failure(`the stream ${topic} starts again at event ${offset}; give each stream a new topic`);
-  if (type === "start" || type === "heartbeat") return "";
-  if (typeof data !== "string") throw failure(`event ${offset} of the stream ${topic} is not a string; publish each chunk as text or as a JSON string`);
-  return data;
-}
+function replaces(offset, committed, own) { return own?.restart && offset > own.restart || committed && offset > 2; }

@@ -10,3 +10,7 @@ export declare const SUBSCRIPTION_OPTIONS: {
 };
 /** @type {Record<string, Kind>} */
 export declare const LIVE_OPTIONS: Record<string, Kind>;
+/** A pattern would mix streams. */
+export declare const STREAM_TOPIC: Kind;
+/** @type {Record<string, Kind>} */
+export declare const STREAM_OPTIONS: Record<string, Kind>;

@@ -1,4 +1,5 @@
 import type { LiveOptions, LiveSnapshot } from "./live-state.js";
+import type { LiveStreamOptions, StreamSnapshot } from "./live-stream.js";
 import type { Client, ConnectionState, Member, PushdEvent, State, SubscribeOptions } from "./pushd.js";
 export type Topics = string | string[] | null | undefined;
 /**
@@ -46,3 +47,11 @@ export declare function useLiveState<S, T = any>(client: Client | null | undefin
     update: (change: (state: S) => S) => void;
     reload: () => void;
 };
+/**
+ * Follows a resumable stream while the component is mounted. A component that was hidden keeps its text, and reads an unfinished stream again.
+ * @param {Client|null|undefined} client @param {string|null|undefined} topic @param {LiveStreamOptions & {enabled?: boolean}} [options]
+ * @returns {StreamSnapshot}
+ */
+export declare function useStream(client: Client | null | undefined, topic: string | null | undefined, options?: LiveStreamOptions & {
+    enabled?: boolean;
+}): StreamSnapshot;

@@ -12,7 +12,7 @@ import { client, logged, secret, url } from "./fixture.mjs";
 
 const read = (file) => readFileSync(new URL("node_modules/@pushd/client/" + file, import.meta.url), "utf8");
 const { exports } = JSON.parse(read("package.json"));
-const types = ["pushd", "subscription", "live-state", "server", "resumable"].map((name) => read(`types/${name}.d.ts`)).join("").replace(/\/\*\*.*?\*\//gs, "");
+const types = ["pushd", "subscription", "live-state", "live-stream", "server", "resumable"].map((name) => read(`types/${name}.d.ts`)).join("").replace(/\/\*\*.*?\*\//gs, "");
 
 const nothing = () => {}, live = { load: () => 1, reduce: () => 1 }, makeStream = () => ReadableStream.from([]);
 const now = Math.floor(Date.now() / 1000), signature = "v1," + createHmac("sha256", secret).update(`1.${now}.`).digest("base64");
@@ -40,6 +40,8 @@ const calls = {
   "LiveState": { args: () => [client, "walk", live], options: "LiveOptions" },
   "LiveState.update": { args: () => [() => 1] },
   "preload": { args: () => [client, "walk", () => 1] },
+  "LiveStream": { args: () => [client, "walk", {}], options: "LiveStreamOptions" },
+  "useStream": { args: () => [client, "walk", {}], options: "LiveStreamOptions" },
   "useConnectionState": { args: () => [client] },
   "useEvents": { args: () => [client, "walk", {}], options: "SubscribeOptions" },
   "usePresence": { args: () => [client, "walk", {}], options: true },
