@@ -5,6 +5,7 @@ import { onMounted, onUnmounted, ref } from "vue";
 const client = new Client({ url: "http://127.0.0.1:7340" });
 const events = ref([]);
 const text = ref("");
+const failure = ref("");
 
 onMounted(() => {
   client.subscribe("hello", {
@@ -16,12 +17,13 @@ onMounted(() => {
 onUnmounted(() => client.close());
 
 function send() {
-  client.publish("hello", text.value);
+  failure.value = "";
+  client.publish("hello", text.value).catch((error) => { failure.value = `Not confirmed: ${error.message}`; });
   text.value = "";
 }
 </script>
 
 <template>
-  <form @submit.prevent="send"><input v-model="text" autofocus> <button>Publish</button></form>
+  <form @submit.prevent="send"><input v-model="text" autofocus> <button>Publish</button> {{ failure }}</form>
   <ul><li v-for="event in events" :key="event.id">{{ event.data }}</li></ul>
 </template>

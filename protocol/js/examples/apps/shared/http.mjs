@@ -64,6 +64,7 @@ export async function serve(moduleUrl, routes = {}, script = "page.js") {
     ["/shared/ui.js", ["text/javascript", read("../shared/ui.js")]],
     ["/shared/style.css", ["text/css", read("../shared/style.css")]],
     ["/pushd.js", ["text/javascript", await download("/pushd.js")]],
+    ["/pushd-live-stream.js", ["text/javascript", await download("/pushd-live-stream.js")]],
     ["/pushd-push.js", ["text/javascript", await download("/pushd-push.js")]],
     ["/sw.js", ["text/javascript", await download("/pushd-push-worker.js")]],
   ]);
