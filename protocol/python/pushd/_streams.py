@@ -209,7 +209,7 @@ class RestartingOutbox(Outbox):
 
     def _displaced(self) -> Steps[Error]:
         """Returns why the topic's last event is not this attempt's."""
-        restart = yield from last_restart(self._cluster, self.topic)
+        restart, _ = yield from last_restart(self._cluster, self.topic)
         return restarted(self.topic) if restart and restart.offset > self._restart.offset else self._disturbed()
 
     def _end_event(self) -> Steps[Event | None]:
@@ -297,21 +297,26 @@ def outcome_of(end: Event) -> Outcome:
     return "complete" if end.data == "complete" else "stopped"
 
 
-def last_restart(cluster: Cluster, topic: str) -> Steps[Event | None]:
-    """Pages backward through the start events. A page has room for the end, which passes every filter."""
+def last_restart(cluster: Cluster, topic: str) -> Steps[tuple[Event | None, bool]]:
+    """Returns the topic's last restart, and whether it has any start event or an end.
+
+    A page has room for the end, which passes every filter.
+    """
 
     def read(page: Any) -> tuple[list[Event], dict[str, str] | None]:
         older = {"before": page["before"], "epoch": page["epoch"]} if page.get("has_older") else None
         return [read_event(envelope) for envelope in page["events"]], older
 
     boundary: dict[str, str] | None = {"before": "latest"}
+    found = False
     while boundary:
         path = f"/v1/topics/{topic}/events?type=start&limit=2&{urlencode(boundary)}"
         events, boundary = yield from cluster.send(Request("GET", path), read)
+        found |= bool(events)
         for event in reversed(events):
             if is_restart(event):
-                return event
-    return None
+                return event, True
+    return None, found
 
 
 def last_event(

@@ -81,15 +81,14 @@ class StreamReader:
             await stop(polling)
 
     async def _find_beginning(self) -> None:
-        last, ended = await self._driver.run(last_event(self._cluster, self._topic))
-        if not last and not ended:
-            raise Error("no_such_topic", f"there is no stream {self._topic}", 404)
-        if not last or last.offset == 1:
-            return
-        restart = await self._driver.run(last_restart(self._cluster, self._topic))
+        restart, found = await self._driver.run(last_restart(self._cluster, self._topic))
         if restart:
             self._pages = Pages(self._cluster, self._topic, restart.cursor)
             self._transcript = Transcript(self._topic, restart.offset)
+        elif not found:  # its start may have expired, or the replica may lag
+            last, ended = await self._driver.run(last_event(self._cluster, self._topic))
+            if not last and not ended:
+                raise Error("no_such_topic", f"there is no stream {self._topic}", 404)
 
     async def _poll(self) -> None:
         """Returns at any event, such as a heartbeat."""

@@ -165,38 +165,42 @@ class Writing(AsyncCase):
 
 
 class Reading(AsyncCase):
-    def read(self, *responses, backward=None, **options):
-        """Without backward pages, the node finds no restart."""
-        forward, backward = list(responses), list(backward or [events()])
-
-        def respond(seen):
-            script = backward if "before" in seen.query else forward
-            return script.pop(0) if len(script) > 1 else script[0]
-
-        self.fake = self.node(respond)
+    def read(self, *responses, **options):
+        self.fake = self.node(*responses)
         return self.client(self.fake.url).read_stream("a", **options)
 
     async def test_the_shared_vectors(self):
         self.assertGreater(len(VECTORS["cases"]), 20)
-        for case in VECTORS["cases"] + [case | case["following"] for case in VECTORS["restarts"]]:
+        for case in VECTORS["cases"]:
             with self.subTest(case["name"]):
                 stream = events(*(envelope(offset) | event for offset, event in enumerate(case["events"], 1)))
                 self.assertEqual(await text_of(self.read(stream)), (case["text"], case["error"]))
+
+    async def test_the_shared_vectors_of_restarts_that_follow_the_search(self):
+        for case in VECTORS["restarts"]:
+            with self.subTest(case["name"]):
+                stream = events(*(envelope(offset) | event for offset, event in enumerate(case["events"], 1)))
+                text, error = await text_of(self.read(events(START), stream))
+                self.assertEqual({"text": text, "error": error}, case["following"])
+
+    async def test_a_plain_stream_takes_two_requests(self):
+        reader = self.read(events(START), events(START, envelope(2, id="w.2", data="a")))
+        self.assertEqual((await anext(reader), len(self.fake.seen)), ("a", 2))
 
     async def test_the_search_for_a_restart_continues_past_an_empty_page(self):
         end = envelope(5, data="complete", end=True)
         older = {"has_older": True, "epoch": 7}
         backward = [events(end, before=5, **older), events(before=4, **older), events(RESTART, before=3, **older)]
-        reader = self.read(events(end), events(envelope(4, data="new"), end), backward=backward)
+        reader = self.read(*backward, events(envelope(4, data="new"), end))
         self.assertEqual(await text_of(reader), ("new", None))
-        asked = [[seen.query.get(name) for name in ("before", "epoch", "after")] for seen in self.fake.seen[1:]]
+        asked = [[seen.query.get(name) for name in ("before", "epoch", "after")] for seen in self.fake.seen]
         self.assertEqual(
             asked, [[["latest"], None, None], [["5"], ["7"], None], [["4"], ["7"], None], [None, None, ["C3"]]]
         )
 
     async def test_a_restart_discards_half_a_surrogate_pair(self):
         chunks = envelope(2, id="w.2", data="\ud83d"), RESTART, envelope(4, data="new"), envelope(5, end=True)
-        self.assertEqual(await text_of(self.read(events(START, *chunks))), ("new", None))
+        self.assertEqual(await text_of(self.read(events(START), events(START, *chunks))), ("new", None))
 
     async def test_a_reader_that_was_closed_has_no_outcome(self):
         async with self.read(events(START, envelope(2, id="w.2", data="a"), envelope(3, end=True))) as reader:
@@ -211,7 +215,7 @@ class Reading(AsyncCase):
 
     async def test_a_stream_is_unknown_only_on_a_current_node(self):
         behind, ended = events(up_to_date=False), events(START, envelope(2, end=True))
-        self.assertEqual(await text_of(self.read(behind, events())), ("", "no_such_topic"))
+        self.assertEqual(await text_of(self.read(behind, behind, events())), ("", "no_such_topic"))
         self.assertEqual(await text_of(self.read(behind, ended)), ("", None))
 
     async def test_missing_events_fail_every_further_read(self):
