@@ -74,45 +74,6 @@ func TestExampleAppChat(t *testing.T) {
 	ann.want(`$("notice").textContent + $("state").textContent`, "Live")
 }
 
-func TestExampleAppStream(t *testing.T) {
-	app := startExampleApp(t, "stream")
-	text := harness.MustRunIn(t, appsDir, "node", "--input-type=module", "--eval",
-		fmt.Sprintf(`import { generate } from "./stream/generator.mjs"; let text = ""; for await (const token of generate(%q, 0)) text += token; process.stdout.write(text);`, appMarkup))
-	ann := app.visit("ann")
-	ann.shows("It is not a model.")
-	ann.fill("prompt", appMarkup)
-	ann.click("Generate")
-	ann.shows("Streaming:")
-	ann.reload("Streaming:")
-	app.crashNode(ann.eval(`location.hash.slice(1)`))
-	ann.until(`$("progress").textContent.match(/\d+/) > 12000`) // beyond the default retention
-	if got := ann.eval(`$("output").textContent`); !strings.HasPrefix(text, got) {
-		t.Fatalf("after the crash: got %.200q, want a prefix of the generated text", got)
-	}
-	ann.screenshot("stream")
-	ann.reload(" tokens")
-	ann.until(`$("stop").disabled`)
-	ann.want(`$("progress").textContent`, "Complete: 20000 tokens")
-	ann.want(`$("output").textContent`, text)
-
-	ann.fill("prompt", appMarkup)
-	ann.click("Generate")
-	ann.shows("Streaming:")
-	ann.click("Stop")
-	ann.shows("Stopped:")
-	topic := app.logged(`(\S+): stopped by the user`)
-	partial := ann.eval(`$("output").textContent`)
-	if partial == text || !strings.HasPrefix(text, partial) {
-		t.Fatalf("after the stop: got %d bytes, want a prefix of the %d generated", len(partial), len(text))
-	}
-	ann.reload("Stopped:")
-	ann.want(`$("output").textContent + $("notice").textContent`, partial)
-
-	bob := app.visit("bob")
-	bob.eval(fmt.Sprintf(`location.hash = %q`, topic))
-	bob.shows("This response is not available")
-}
-
 func TestExampleAppDashboard(t *testing.T) {
 	harness.NotShort(t)
 	tool.Find(t, "pg_config")

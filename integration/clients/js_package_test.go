@@ -160,6 +160,7 @@ func TestCommittedTypeDeclarationsMatchTheClient(t *testing.T) {
 // typedUsage is a TypeScript program that must compile against the package.
 const typedUsage = `import { Client, Members, type ClientOptions, type Published, type PublishOptions, type PushdEvent, type ScheduleOptions } from "@pushd/client";
 import { LiveState, preload } from "@pushd/client/live-state";
+import { LiveStream } from "@pushd/client/live-stream";
 import { disablePush, enablePush } from "@pushd/client/push";
 import "@pushd/client/push-worker";
 import { createResumableStreamContext, createToken } from "@pushd/client/server";
@@ -196,6 +197,7 @@ const credentials: RequestCredentials | undefined = ({ credentials: "include" as
 await disablePush(client, navigator.serviceWorker.ready);
 const token: string = createToken({ secret: "s", sub: "ann", cap: ["a=sub"] });
 const resumed: ReadableStream<string> | null | undefined = await createResumableStreamContext({ client }).resumeExistingStream(token);
+const whole: boolean = new LiveStream(client, "a", { onChange: ({ text }) => text.length }).snapshot.status === "complete";
 const count: number | undefined = new LiveState(client, "a", { load: async () => 1, reduce: (n) => n + 1 }).snapshot.state;
 const name: string | undefined = new LiveState(client, "a", { initial: await preload(client, "a", async () => "a"), load: () => "b", reduce: (s) => s }).snapshot.state;
 `

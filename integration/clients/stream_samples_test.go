@@ -4,7 +4,6 @@ package clients
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -19,22 +18,14 @@ import (
 
 const aiStreamPage = "../../cmd/pushd/docs/ai-stream.md"
 
-var javaScriptBlock = regexp.MustCompile("(?s)```js\n(.*?)```")
-
-// aiStreamSample returns the block of the guide that defines a function, changed to reach node.
-func aiStreamSample(t *testing.T, function string, node *harness.Process) string {
+// aiStreamFile returns a file of the guide, changed to reach node.
+func aiStreamFile(t *testing.T, name string, node *harness.Process) string {
 	t.Helper()
-	text, err := os.ReadFile(aiStreamPage)
-	if err != nil {
-		t.Fatal(err)
+	block := regexp.MustCompile("(?s)<!-- file: " + regexp.QuoteMeta(name) + " -->\n```js\n(.*?)```").FindStringSubmatch(harness.FileText(t, aiStreamPage))
+	if block == nil {
+		t.Fatalf("%s has no file %s", aiStreamPage, name)
 	}
-	for _, block := range javaScriptBlock.FindAllStringSubmatch(string(text), -1) {
-		if strings.Contains(block[1], "function "+function+"(") {
-			return strings.ReplaceAll(block[1], "http://127.0.0.1:7340", node.URL(""))
-		}
-	}
-	t.Fatalf("%s does not define %s", aiStreamPage, function)
-	return ""
+	return strings.ReplaceAll(block[1], "http://127.0.0.1:7340", node.URL(""))
 }
 
 // serveSample returns the URL of a page that renders an element, whose component the sample defines.
@@ -53,31 +44,58 @@ func numberedWords(count int) []string {
 	return words
 }
 
-func TestTheGuidesAnswerShowsAWholeStream(t *testing.T) {
+// unreliableModel replaces the guide's mock. It fails once for the prompt "once", always for "always", and hangs for "hang".
+const unreliableModel = `const calls = {};
+async function* generate(prompt) {
+  const call = calls[prompt] = (calls[prompt] ?? 0) + 1;
+  yield { tool: "search" };
+  yield { text: "attempt " + call };
+  if (prompt === "hang") await new Promise(() => {});
+  if (prompt === "always" || call === 1) throw new Error("overloaded");
+  yield { text: " is whole" };
+}
+console.log("ready");
+`
+
+func TestTheGuidesWorkerRetriesGivesUpAndStops(t *testing.T) {
 	harness.NotShort(t)
 	t.Parallel()
 	project, node := frameworksProject(t, npm.ClientDir), harness.StartNode(t, "n1")
-	harness.MustRunIn(t, project, "node", "--input-type=module", "--eval", `import { Client } from "@pushd/client";
-import { createResumableStreamContext } from "@pushd/client/server";
-const streams = createResumableStreamContext({ client: new Client({ url: process.argv[1] }) });
-await streams.createNewResumableStream("a", () => ReadableStream.from(Array.from({ length: 300 }, (_, i) => "word" + i + " ")));`, node.URL(""))
-	sample := aiStreamSample(t, "Answer", node) + `import { Client } from "@pushd/client";`
-	element := fmt.Sprintf(`<><Answer client={new Client({ url: %q })} topic="streams.a" />(end)</>`, node.URL(""))
-	tab := browser.Start(t).OpenPage(t, serveSample(t, project, sample, element))
-	wantPageShows(t, tab, strings.Join(numberedWords(300), "")+"(end)")
+	harness.MustRun(t, "consumers", "add", "replies", "prompts", "--max-attempts", "2", "--server", node.URL(""))
+	harness.MustRun(t, "consumers", "add", "failed-replies", "$consumer.dead.replies", "--server", node.URL(""))
+	source := strings.Replace(aiStreamFile(t, "worker.mjs", node), "function* generate(", "function* mock(", 1) + unreliableModel
+	harness.WriteFile(t, filepath.Join(project, "worker.mjs"), source)
+	harness.WriteFile(t, filepath.Join(project, "ask.mjs"), aiStreamFile(t, "ask.mjs", node))
+	var answers strings.Builder
+	for _, prompt := range []string{"hang", "once", "always"} {
+		topic := strings.TrimSpace(harness.MustRunIn(t, project, "node", "ask.mjs", prompt))
+		fmt.Fprintf(&answers, `<div>%s: <Answer client={client} topic=%q /></div>`, prompt, topic)
+	}
+	sample := aiStreamFile(t, "answer.jsx", node) + fmt.Sprintf(`import { Client } from "@pushd/client"; const client = new Client({ url: %q });`, node.URL(""))
+	tab := browser.Start(t).OpenPage(t, serveSample(t, project, sample, "<>"+answers.String()+"</>"))
+	wantPageShows(t, tab, "always: waiting")
+
+	worker := exec.CommandContext(t.Context(), "node", "worker.mjs")
+	worker.Dir = project
+	firstLine(t, worker)
+	wantPageShows(t, tab, "once: [search] attempt 2 is whole complete")
+	wantPageShows(t, tab, "always: [search] attempt 2 failed")
+	wantPageShows(t, tab, "hang: [search] attempt 1 streaming")
+	evaluated(t, tab, `document.querySelector("button").click()`)
+	wantPageShows(t, tab, "hang: [search] attempt 1 stopped")
 }
 
 func TestTheGuidesChatResumesAndStopsWithUseChat(t *testing.T) {
 	harness.NotShort(t)
 	t.Parallel()
 	project, node := frameworksProject(t, npm.ClientDir), harness.StartNode(t, "n1")
-	harness.WriteFile(t, filepath.Join(project, "chat.mjs"), aiStreamSample(t, "resume", node))
-	page := serveSample(t, project, aiStreamSample(t, "Chat", node), `<Chat id="c1" savedMessages={[]} />`)
+	harness.WriteFile(t, filepath.Join(project, "chat.mjs"), aiStreamFile(t, "chat.mjs", node))
+	page := serveSample(t, project, aiStreamFile(t, "chat.jsx", node), `<Chat id="c1" savedMessages={[]} />`)
 	server := exec.CommandContext(t.Context(), "node", "chat-server.js", page)
 	server.Dir = project
 	site := firstLine(t, server)
 	const click = `document.querySelector("button").click()`
-	text := strings.Join(numberedWords(20), "")
+	text := strings.Join(numberedWords(20), "") + "(incomplete) "
 
 	tab := browser.Start(t).OpenPage(t, site)
 	wantPageShows(t, tab, "Ask")
@@ -93,6 +111,8 @@ func TestTheGuidesChatResumesAndStopsWithUseChat(t *testing.T) {
 	evaluated(t, tab, click)
 	wantPageShows(t, tab, text+"Ask")
 	node.WaitFor("the model to be aborted", func() bool { return evaluated(t, tab, `fetch("/aborted").then((r) => r.text())`) == "true" })
+	evaluated(t, tab, click)
+	wantPageShows(t, tab, "Hi whole Ask")
 	if len(tab.Errors) > 0 {
 		t.Errorf("the page has logged errors: %q", tab.Errors)
 	}

@@ -1,7 +1,7 @@
 // Checks in a browser that hooks idle, keep their place and detect unstable arguments.
 import { Client } from "@pushd/client";
 import { preload } from "@pushd/client/live-state";
-import { useConnectionState, useEvents, useLiveState, usePresence } from "@pushd/client/react";
+import { useConnectionState, useEvents, useLiveState, usePresence, useStream } from "@pushd/client/react";
 import { Activity, StrictMode, createElement, useState } from "react";
 import { flushSync } from "react-dom";
 import { createRoot } from "react-dom/client";
@@ -119,6 +119,30 @@ const scenarios = {
     mount(() => usePresence(client, topic + ".status", { member: "ann", status: n++ }));
     await becomes(() => warnings.map((text) => text.split(" changes")[0]).sort(), ["pushd: useLiveState: client", "pushd: usePresence: member", "pushd: usePresence: status"]);
     warnings.length = 0;
+  },
+
+  async "useStream follows restarts, keeps its text while hidden, and starts over for another topic"(client, topic) {
+    const restart = () => client.publish(topic, "restart", { type: "start" });
+    const view = mount(({ name }) => useStream(client, name), { name: null }), shows = (want) => becomes(() => `${view.last.status}:${view.last.text}`, want);
+    await becomes(() => [view.last.status, client.subscriptions.size], ["waiting", 0]);
+    view.render({ name: topic });
+    await restart();
+    await client.publish(topic, "old");
+    await shows("streaming:old");
+    view.render({ hidden: true });
+    await restart();
+    view.render({ hidden: false });
+    await shows("waiting:");
+    await client.publish(topic, "new");
+    await client.end(topic, "complete");
+    await shows("complete:new");
+    view.render({ hidden: true });
+    await client.request("/v1/topics/" + topic, { method: "DELETE" });
+    view.render({ hidden: false });
+    await becomes(() => [view.last.status, view.last.text, client.subscriptions.size], ["complete", "new", 0]);
+    view.results.length = 0;
+    view.render({ name: topic + ".other" });
+    await becomes(() => [view.results[0].status, view.results[0].text], ["waiting", ""]);
   },
 
   async "arguments that the application changes are not unstable"(client, topic) {
