@@ -16,7 +16,7 @@ async function* lines(job, attempt, signal) {
   for await (const part of generate(job, attempt, { signal })) yield JSON.stringify(part) + "\n";
 }
 
-/** @type {import("@pushd/client").Handler<Job>} */
+/** @param {import("@pushd/client").LeasedEvent<Job>} event @param {{signal: AbortSignal}} context */
 async function answer({ data: job, attempt }, { signal }) {
   const streams = createResumableStreamContext({
     client,
