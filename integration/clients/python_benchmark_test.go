@@ -27,3 +27,14 @@ func BenchmarkPythonAsyncClient(b *testing.B) {
 		b.Fatal(err)
 	}
 }
+
+// BenchmarkPythonStreams prints the figures for restarts in protocol/python/DESIGN.md.
+func BenchmarkPythonStreams(b *testing.B) {
+	released, node := releasedPython(b), harness.StartNode(b, "n1")
+	cmd := exec.CommandContext(b.Context(), tool.Find(b, string(oldestPython)), "-B", "tests/stream_benchmark.py")
+	cmd.Dir, cmd.Stdout, cmd.Stderr = harness.PythonDir, os.Stdout, os.Stderr
+	cmd.Env = append(os.Environ(), "PYTHONPATH=.", serverVariable(node), "RELEASED_CLIENT="+released)
+	if err := cmd.Run(); err != nil {
+		b.Fatal(err)
+	}
+}

@@ -5,6 +5,7 @@ package clients
 import (
 	"fmt"
 	"net/http"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -17,47 +18,83 @@ import (
 
 const pythonRecipe = "../../cmd/pushd/docs/python-stream.md"
 
-// recipeFiles returns the files of the guide's recipe by name.
-func recipeFiles(t *testing.T) map[string]string {
-	t.Helper()
-	files := map[string]string{}
-	for _, block := range regexp.MustCompile("(?s)<!-- file: (\\S+) -->\n```\\w+\n(.*?)```").FindAllStringSubmatch(harness.FileText(t, pythonRecipe), -1) {
-		files[block[1]] = block[2]
-	}
-	return files
+// recipe is a directory with the files of the guide's recipe, whose clients have the addresses of nodes.
+type recipe struct {
+	t    *testing.T
+	dir  string
+	node *harness.Process // the last one, which stays up
 }
 
-// startRecipe serves the recipe with the addresses of nodes, and returns its URL once every worker has started.
-func startRecipe(t *testing.T, workers int, nodes []*harness.Process) string {
+// newRecipe saves the guide's files, and runs its pushctl commands.
+func newRecipe(t *testing.T, nodes ...*harness.Process) *recipe {
 	t.Helper()
-	dir, addr := t.TempDir(), harness.FreeAddr(t)
+	r := &recipe{t: t, dir: t.TempDir(), node: nodes[len(nodes)-1]}
+	guide := harness.FileText(t, pythonRecipe)
 	_, urls, _ := strings.Cut(serverVariable(nodes...), "=")
-	for name, text := range recipeFiles(t) {
-		harness.WriteFile(t, filepath.Join(dir, name), strings.ReplaceAll(text, "http://127.0.0.1:7340", urls))
+	for _, block := range regexp.MustCompile("(?s)<!-- file: (\\S+) -->\n```\\w+\n(.*?)```").FindAllStringSubmatch(guide, -1) {
+		r.write(block[1], strings.ReplaceAll(block[2], "http://127.0.0.1:7340", urls))
 	}
+	harness.CopyFiles(t, "testdata", r.dir, "recipe_worker.py", "recipe_tests.py")
+	for _, command := range regexp.MustCompile("(?m)^pushctl (.*)").FindAllStringSubmatch(guide, -1) {
+		r.pushctl(strings.ReplaceAll(command[1], "'", ""))
+	}
+	return r
+}
+
+func (r *recipe) write(name, text string) { harness.WriteFile(r.t, filepath.Join(r.dir, name), text) }
+
+func (r *recipe) pushctl(command string) {
+	r.t.Helper()
+	harness.MustRun(r.t, append(strings.Fields(command), "--server", r.node.URL(""))...)
+}
+
+// python returns a command that ends with the test.
+func (r *recipe) python(args ...string) *exec.Cmd {
+	r.t.Helper()
 	client, err := filepath.Abs(harness.PythonDir)
 	if err != nil {
-		t.Fatal(err)
+		r.t.Fatal(err)
 	}
-	_, port, _ := strings.Cut(addr, ":")
-	cmd := oldestPython.command(t, "-m", "uvicorn", "app:app", "--port", port, "--no-access-log",
-		"--workers", fmt.Sprint(workers), "--timeout-worker-healthcheck", "60")
-	log := &harness.TailBuffer{}
-	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(cmd.Env, "PYTHONPATH="+client), log
+	checked := oldestPython.command(r.t)
+	cmd := exec.CommandContext(r.t.Context(), checked.Path, args...)
+	cmd.Dir, cmd.Env = r.dir, append(checked.Env, "PYTHONPATH="+client)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	return cmd
+}
+
+// start runs Python in the background, and returns its log and a function that kills it.
+func (r *recipe) start(args ...string) (log *harness.TailBuffer, kill func() error) {
+	r.t.Helper()
+	cmd, log := r.python(args...), &harness.TailBuffer{}
+	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
+		r.t.Fatal(err)
 	}
-	t.Cleanup(func() {
+	r.t.Cleanup(func() {
 		_ = cmd.Wait()
-		if t.Failed() || strings.Contains(log.String(), "Traceback") {
-			t.Errorf("uvicorn has logged:\n%s", log)
+		if r.t.Failed() {
+			r.t.Logf("%s has logged:\n%s", args, log)
 		}
 	})
-	nodes[0].WaitUpTo(harness.SlowWithin, "uvicorn", func() error {
-		if started := strings.Count(log.String(), "startup complete"); started < workers {
-			return fmt.Errorf("%d of %d workers have started", started, workers)
+	return log, cmd.Cancel
+}
+
+// serve starts the backend, and returns its URL once each of its processes has started.
+func (r *recipe) serve(processes int) string {
+	r.t.Helper()
+	addr := harness.FreeAddr(r.t)
+	_, port, _ := strings.Cut(addr, ":")
+	log, _ := r.start("-m", "uvicorn", "app:app", "--port", port, "--no-access-log",
+		"--workers", fmt.Sprint(processes), "--timeout-worker-healthcheck", "60")
+	r.t.Cleanup(func() {
+		if strings.Contains(log.String(), "Traceback") {
+			r.t.Error("uvicorn has logged an exception")
+		}
+	})
+	r.node.WaitUpTo(harness.SlowWithin, "uvicorn", func() error {
+		if started := strings.Count(log.String(), "startup complete"); started < processes {
+			return fmt.Errorf("%d of %d processes have started", started, processes)
 		}
 		response, err := http.Get("http://" + addr)
 		if err != nil {
@@ -68,65 +105,153 @@ func startRecipe(t *testing.T, workers int, nodes []*harness.Process) string {
 	return "http://" + addr
 }
 
-// wantMoreWords waits until the answer is longer than it is now.
-func wantMoreWords(t *testing.T, tab *browser.DevTab) {
-	t.Helper()
-	wantPageShows(t, tab, "Word 1. ")
-	words := strings.Count(evaluated(t, tab, `document.querySelector("p").textContent`), "Word")
-	wantPageShows(t, tab, fmt.Sprintf("Word %d.", words+5))
+// answerTab is the recipe's page in Chromium.
+type answerTab struct {
+	*recipe
+	tab *browser.DevTab
 }
 
-func TestPythonRecipeIsShort(t *testing.T) {
-	files := recipeFiles(t)
-	if lines := strings.Count(files["app.py"]+files["index.html"], "\n"); len(files) != 2 || lines >= 60 {
-		t.Errorf("got %d lines in %d files, want fewer than 60 in app.py and index.html", lines, len(files))
-	}
+// ask opens the page, and returns once it waits for a new answer.
+func (r *recipe) ask(b *browser.Browser, address string) answerTab {
+	r.t.Helper()
+	page := answerTab{r, b.OpenPage(r.t, address)}
+	page.click("Ask")
+	wantPageShows(r.t, page.tab, "pending")
+	return page
 }
 
-func TestPythonRecipeResumesAndStopsAnAnswer(t *testing.T) {
-	harness.NotShort(t)
-	t.Parallel()
-	t.Run("one node", func(t *testing.T) {
-		useRecipe(t, startRecipe(t, 1, []*harness.Process{harness.StartNode(t, "n1")}), func() {})
-	})
-	t.Run("two workers and three nodes, of which the one in use is killed", func(t *testing.T) {
-		nodes := harness.StartCluster(t, 3)
-		useRecipe(t, startRecipe(t, 2, nodes), nodes[0].Kill)
-	})
-}
-
-// useRecipe asks, causes a fault during the answer, reloads, and stops the answer from a second tab.
-func useRecipe(t *testing.T, address string, fault func()) {
-	b := browser.Start(t)
-	tab := b.OpenPage(t, address)
-	wantPageShows(t, tab, "Ask")
-	const click = `(async () => {
-		const button = document.querySelectorAll("button")[%d];
+func (a answerTab) click(label string) {
+	a.t.Helper()
+	wantPageShows(a.t, a.tab, label)
+	evaluated(a.t, a.tab, fmt.Sprintf(`(async () => {
+		const button = [...document.querySelectorAll("button")].find((one) => one.textContent === %q);
 		while (!button.onclick) await new Promise((done) => setTimeout(done, 10));
 		setTimeout(() => button.click());
-	})()`
-	evaluated(t, tab, fmt.Sprintf(click, 0))
-	wantMoreWords(t, tab)
-	fault()
-	wantMoreWords(t, tab)
+	})()`, label))
+}
 
-	evaluated(t, tab, `document.body.replaceChildren(); setTimeout(() => location.reload()); ""`)
-	wantMoreWords(t, tab)
-	second := b.OpenPage(t, evaluated(t, tab, "location.href"))
-	wantMoreWords(t, second)
-	evaluated(t, second, fmt.Sprintf(click, 1))
+func (a answerTab) duplicate(b *browser.Browser) answerTab {
+	return answerTab{a.recipe, b.OpenPage(a.t, evaluated(a.t, a.tab, "location.href"))}
+}
 
-	var answers []string
-	for _, page := range []*browser.DevTab{tab, second} {
-		wantPageShows(t, page, "[end]")
-		answers = append(answers, evaluated(t, page, `document.querySelector("p").textContent`))
+func (a answerTab) reload() {
+	evaluated(a.t, a.tab, `document.body.replaceChildren(); setTimeout(() => location.reload()); ""`)
+}
+
+func (a answerTab) text() string {
+	return evaluated(a.t, a.tab, `document.querySelector("p").textContent`)
+}
+
+// textAt returns the answer once the page shows a status.
+func (a answerTab) textAt(status string) string {
+	a.t.Helper()
+	wantPageShows(a.t, a.tab, status)
+	return a.text()
+}
+
+// waitForText returns the answer once it is acceptable.
+func (a answerTab) waitForText(what string, acceptable func(text string) bool) (text string) {
+	a.t.Helper()
+	a.node.WaitUpTo(harness.SlowWithin, what, func() error {
+		text = a.text()
+		if !acceptable(text) {
+			return fmt.Errorf("the page shows %q", text)
+		}
+		return nil
+	})
+	return text
+}
+
+// attemptAfter waits for words of another attempt of recipe_worker.py, and returns that attempt's name.
+func (a answerTab) attemptAfter(previous string) string {
+	a.t.Helper()
+	text := a.waitForText("a new attempt", func(text string) bool {
+		words := strings.Fields(text)
+		return len(words) > 10 && words[1] != previous
+	})
+	return strings.Fields(text)[1]
+}
+
+func TestPythonRecipeRunsInSeveralTests(t *testing.T) {
+	harness.NotShort(t)
+	t.Parallel()
+	r := newRecipe(t, harness.StartNode(t, "n1"))
+	if out := wantSuccess(t, r.python("recipe_tests.py")); !strings.Contains(out, "Ran 3 tests") {
+		t.Errorf("got %s, want 3 tests", out)
 	}
+}
+
+func TestPythonRecipeQueuesResumesAndStopsAnAnswer(t *testing.T) {
+	harness.NotShort(t)
+	t.Parallel()
+	r, b := newRecipe(t, harness.StartNode(t, "n1")), browser.Start(t)
+	first := r.ask(b, r.serve(1))
+	r.start("worker.py")
+	wantPageShows(t, first.tab, "Word 3.")
+	second := first.duplicate(b)
+	second.click("Stop")
+
+	got := first.textAt("stopped")
 	var want strings.Builder
-	for n := range strings.Count(answers[0], "Word") {
+	want.WriteString("[search] ")
+	for n := range strings.Count(got, "Word") {
 		fmt.Fprintf(&want, "Word %d. ", n+1)
 	}
-	want.WriteString("[end]")
-	if answers[0] != want.String() || answers[1] != answers[0] || strings.Contains(answers[0], "Word 2999.") {
-		t.Errorf("got the answers %q, want each word once in both, up to the stop", answers)
+	if other := second.textAt("stopped"); got != want.String() || other != got {
+		t.Errorf("got the answers %q and %q, want each word once in both", got, other)
+	}
+}
+
+func TestPythonRecipeShowsAFinalFailure(t *testing.T) {
+	harness.NotShort(t)
+	t.Parallel()
+	r := newRecipe(t, harness.StartNode(t, "n1"))
+	r.pushctl("consumers update answers --max-attempts 1")
+	r.start("recipe_worker.py")
+	page := r.ask(browser.Start(t), r.serve(1))
+	page.attemptAfter("")
+	r.write("fail", "")
+	before := page.textAt("failed")
+	page.reload()
+	if after := page.textAt("failed"); after != before {
+		t.Errorf("got %q after a reload, want %q", after, before)
+	}
+	r.node.WaitPrinted("consumers dead-letters answers -o json", "the model is overloaded")
+}
+
+func TestPythonRecipeKeepsAnAnswerExactThroughFaults(t *testing.T) {
+	harness.NotShort(t)
+	t.Parallel()
+	nodes := harness.StartCluster(t, 3)
+	r, b := newRecipe(t, nodes...), browser.Start(t)
+	r.pushctl("consumers update answers --lease 5s --max-attempts 24") // a busy machine may lose a lease
+	_, killWorker := r.start("recipe_worker.py")
+	page := r.ask(b, r.serve(2))
+	attempt := page.attemptAfter("")
+
+	r.write("fail", "")
+	attempt = page.attemptAfter(attempt)
+
+	if err := killWorker(); err != nil {
+		t.Fatal(err)
+	}
+	r.start("recipe_worker.py")
+	page.attemptAfter(attempt)
+
+	nodes[0].Kill() // the one that the clients use
+	length := len(page.text())
+	page.waitForText("more words", func(text string) bool { return len(text) > length+500 })
+
+	reloaded := page.duplicate(b)
+	wantPageShows(t, reloaded.tab, "[search]")
+	reloaded.reload()
+	wantPageShows(t, reloaded.tab, "[search]")
+
+	r.write("finish", "")
+	for name, tab := range map[string]answerTab{"open": page, "reloaded": reloaded} {
+		got := tab.textAt("complete")
+		if want := harness.FileText(t, filepath.Join(r.dir, "answer")); got != want {
+			t.Errorf("the %s page shows %q, want %q", name, got, want)
+		}
 	}
 }

@@ -1,7 +1,10 @@
-"""Restarts of streams on a real node. A Go test sets PUSHD_SERVER."""
+"""Restarts of streams on a real node. A Go test sets PUSHD_SERVER, and RELEASED_CLIENT for ReleasedReader."""
 
 import asyncio
 import json
+import os
+import subprocess
+import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
@@ -20,6 +23,16 @@ VECTORS = json.loads((Path(__file__).parents[3] / "wire/testdata/streams.json").
 Exchange = Callable[[], Awaitable[Response]]
 Fault = Callable[[Exchange], Awaitable[Response]]
 RESTART, CHUNK, END = b"restart", b'"old"', b"complete"  # the bodies of a writer's requests
+READ_TOPICS = """import asyncio, json, sys
+import pushd
+from async_case import text_of
+
+async def main(url, *topics):
+    async with pushd.AsyncClient(url) as client:
+        print(json.dumps([await text_of(client.read_stream(topic)) for topic in topics]))
+
+asyncio.run(main(*sys.argv[1:]))
+"""
 
 
 def lost_response(meanwhile: Callable[[], Awaitable[object]]) -> Fault:
@@ -55,6 +68,14 @@ class RestartCase(StreamCase):
     async def stored(self) -> list[object]:
         page = await self.pushd.request(f"/v1/topics/{self.topic}/events?after=earliest")
         return [event["data"] for event in page["events"]]
+
+    async def store(self, event: dict[str, Any]) -> None:
+        """Stores an event of a test vector."""
+        query = urlencode({name: event[name] for name in ("id", "type") if name in event})
+        path = f"/v1/topics/{self.topic}/{'end' if event.get('end') else 'events'}?{query}"
+        content_type = event.get("content_type", "text/plain")
+        body = json.dumps(event["data"]) if content_type == "application/json" else event["data"]
+        await self.pushd.request(path, method="POST", body=body.encode(), headers={"Content-Type": content_type})
 
     def new_topic(self) -> None:
         self.topic += "x"
@@ -213,13 +234,6 @@ class Races(RestartCase):
 
 
 class Reader(RestartCase):
-    async def store(self, event: dict[str, Any]) -> None:
-        query = urlencode({name: event[name] for name in ("id", "type") if name in event})
-        path = f"/v1/topics/{self.topic}/{'end' if event.get('end') else 'events'}?{query}"
-        content_type = event.get("content_type", "text/plain")
-        body = json.dumps(event["data"]) if content_type == "application/json" else event["data"]
-        await self.pushd.request(path, method="POST", body=body.encode(), headers={"Content-Type": content_type})
-
     async def test_the_shared_vectors(self) -> None:
         self.assertGreater(len(VECTORS), 10)
         for case in VECTORS:
@@ -252,6 +266,37 @@ class Reader(RestartCase):
             while len(await self.stored()) > 3:
                 await asyncio.sleep(0.05)
             self.assertEqual(await text_of(self.read()), want)
+
+
+class ReleasedReader(RestartCase):
+    """The reader of 0.11.0, which knows no restarts."""
+
+    async def read_topics(self, *topics: str) -> Any:
+        released = os.environ["RELEASED_CLIENT"]
+        environment = os.environ | {"PYTHONPATH": str(Path(__file__).parents[1])}
+        command = [sys.executable, "-c", READ_TOPICS, URL, *topics]
+        return json.loads(await asyncio.to_thread(subprocess.check_output, command, cwd=released, env=environment))
+
+    async def test_it_reads_a_first_attempt_and_fails_at_a_second(self) -> None:
+        whole = self.topic
+        await self.attempt(Source(*CHUNKS, None))
+        self.new_topic()
+        with self.assertRaises(OSError):
+            await self.attempt(Source("old", OSError()))
+        await self.attempt(Source("new", None))
+        self.assertEqual(await self.read_topics(whole, self.topic), [[TEXT, None], ["old", "stream_failed"]])
+
+    async def test_it_never_reads_past_a_restart(self) -> None:
+        wanted = {}
+        for case in VECTORS:
+            self.new_topic()
+            for event in case["events"]:
+                await self.store(event)
+            after_start = case["events"][1:]
+            restarts = any(event.get("type") == "start" for event in after_start)
+            first_text = "" if after_start[0].get("type") == "start" else after_start[0]["data"]
+            wanted[self.topic] = [first_text, "stream_failed"] if restarts else [case["text"], case["error"]]
+        self.assertEqual(await self.read_topics(*wanted), list(wanted.values()))
 
 
 if __name__ == "__main__":

@@ -119,6 +119,12 @@ class JavaScript(StreamCase):
         await until(writing.done)
         self.assertEqual(await self.peer("read"), {"text": TEXT, "error": "stream_failed"})
 
+    async def test_it_reads_the_last_attempt_of_python(self):
+        with self.assertRaises(OSError):
+            await self.pushd.write_stream(self.topic, Source("old", OSError()), restart=True)
+        await self.pushd.write_stream(self.topic, Source(*CHUNKS, None), restart=True)
+        self.assertEqual(await self.peer("read"), {"text": TEXT})
+
     async def test_python_resumes_and_stops_its_stream(self):
         writing, text = self.start(self.peer("write until stopped", *CHUNKS)), ""
         await self.started()
