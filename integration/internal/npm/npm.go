@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -57,13 +58,31 @@ func Project(t *testing.T) string {
 func InstallPackages(t *testing.T, dir string) {
 	t.Helper()
 	modules := filepath.Join(dir, "node_modules")
-	if err := os.CopyFS(filepath.Join(modules, "@pushd", "client"), os.DirFS(ClientDir)); err != nil {
-		t.Fatal(err)
-	}
+	InstallClient(t, dir)
 	for _, name := range []string{".bin", "ai", "esbuild", "react", "react-dom", "vue", "ws"} {
 		if err := os.Symlink(filepath.Join(Packages(t), "node_modules", name), filepath.Join(modules, name)); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// InstallClient gives dir a copy of the client. It omits packages that were installed in the checkout, because a second
+// React breaks the hooks.
+func InstallClient(t *testing.T, dir string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(ClientDir), ".", func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.Name() == "node_modules" && entry.IsDir():
+			return fs.SkipDir
+		case entry.Type().IsRegular():
+			harness.CopyFiles(t, ClientDir, filepath.Join(dir, "node_modules", "@pushd", "client"), path)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
