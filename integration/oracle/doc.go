@@ -5,6 +5,7 @@
 //	Ledger         every acknowledged event is at its offset, once, on every node
 //	Reader         a reader gets each event once and in order, or an exact gap
 //	Subscriber     the same for patterns, any start and changing selectors
+//	Answer         a stream is shown as complete only if it is whole, and never with two attempts in one text
 //	Acks           no client or backup is shown stale state as current
 //	Liveness       a node either serves or has exited with a message
 //	Service        readers keep receiving what clients publish without ids or retries, and nothing twice
