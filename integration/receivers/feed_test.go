@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/internal/cell"
 	"github.com/pushd/pushd/integration/internal/harness"
 	"github.com/pushd/pushd/integration/oracle"
 	"github.com/pushd/pushd/protocol/client"
@@ -78,6 +79,9 @@ func run(t *testing.T, s *site, peers []*peer, c condition) {
 	if c.backlog {
 		defer close(f.going)
 		f.publish(t, firstToken, f.last())
+		if c.dropped > 0 {
+			s.trim(f.topic, f.firstKept(), f.last())
+		}
 		return
 	}
 	close(f.going)
@@ -105,6 +109,11 @@ func newFeed(t *testing.T, s *site, c condition) *feed {
 
 func (f *feed) last() int   { return firstToken + f.tokens - 1 }
 func (f *feed) middle() int { return firstToken + f.tokens/2 }
+
+// firstKept is the first token that a receiver can get.
+func (f *feed) firstKept() int { return firstToken + f.dropped }
+
+func (f *feed) gap() cell.Gap { return cell.Gap{From: firstToken, To: uint64(f.firstKept() - 1)} }
 
 // tail is the first of the tokens that are held back until the condition has occurred in every cell.
 func (f *feed) tail() int { return firstToken + f.tokens*3/4 }

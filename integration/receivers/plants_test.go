@@ -16,6 +16,7 @@ import (
 const (
 	lost     = "lost"
 	repeated = "repeated"
+	silent   = "silent" // it needs no token: every gap is dropped
 
 	// These change only what a hook returns: the application's handler gets every token.
 	omitted = "omitted"
@@ -39,8 +40,10 @@ const (
 var javaScriptPlants = []plant{
 	{"subscription.js", `if (this.filter.matches(event)) {`, `for (let n = ` + javaScriptTimes + `; n > 0; n--) {`},
 	{"consume.js", `await this.call(event, attempt);`, `for (let n = ` + javaScriptTimes + `; n > 0; n--) await this.call(event, attempt);`},
+	{"subscription.js", `return this.notify("onGap", gap);`, `;`},
+	{"consume.js", `of gaps ?? []`, `of []`},
 	{"pusher-recovery.js", `if (kind !== "message") return;`, `if (kind !== "message") return;
-		if (/lost/.test(message.data)) message.event = "other";
+		if (/lost/.test(message.data) || message.event === "pusher:gap") message.event = "other";
 		if (/repeated/.test(message.data)) pusher.channel(message.channel).emit(message.event, message.data);`},
 }
 
@@ -62,6 +65,8 @@ var goPlants = []plant{
 		}
 		var errLongLine =`},
 	{"connection.go", `s.pending = append(s.pending, m)`, `for range times(m.event) { s.pending = append(s.pending, m) }`},
+	{"subscribe.go", `case m.gap != nil && s.options.OnGap == nil:`, `case m.gap != nil: case false:`},
+	{"consumer.go", `Pulled{Gaps: response.Gaps}`, `Pulled{}`},
 	{"consume_lease.go", `err = w.handler(ctx, d)`, `err = nil; for range times(&d.Event) { err = w.handler(ctx, d) }`},
 	{"consumer.go", `return readPulled(body, err)`, `pulled, err := readPulled(body, err)
 		for i, d := range pulled.Events {
@@ -73,11 +78,13 @@ var goPlants = []plant{
 
 var pythonPlants = []plant{
 	{"_pages.py", `*events]`, `*(event for event in events for _ in range` + pythonTimes + `)]`},
+	{"_events.py", `page.get("gaps", [])`, `[]`},
 	{"_worker.py", `self._handler(event)`, `[self._handler(event) for _ in range` + pythonTimes + `]`},
 }
 
 var asyncioPlants = []plant{
 	pythonPlants[0],
+	pythonPlants[1],
 	{"_aio/worker.py", `await work)`, `await work if ` + pythonTimes + ` else work.close())
             if "repeated" in event.data:
                 await self._handler(event)`},

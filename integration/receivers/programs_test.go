@@ -74,7 +74,7 @@ func (p *peer) listen(reports io.Reader) {
 			return
 		}
 		p.reports.Add(1)
-		if c := p.site.trial(r.ID); c != nil {
+		if c := p.site.cell(r.ID); c != nil {
 			c.take(r)
 			continue
 		}
@@ -111,7 +111,7 @@ func (p *peer) launch(t *testing.T, cmd *exec.Cmd) {
 // javaScriptProject returns a directory with the client, its development dependencies and the applications.
 func javaScriptProject(t *testing.T, plants []plant) string {
 	dir := t.TempDir()
-	harness.CopyFiles(t, "testdata", dir, "app.mjs", "node.mjs", "page.mjs")
+	harness.CopyFiles(t, "testdata", dir, "app.mjs", "node.mjs", "page.mjs", "streams.mjs", "writer.mjs")
 	npm.InstallPackages(t, dir)
 	source := filepath.Join(dir, "node_modules/@pushd/client")
 	writePlanted(t, source, source, plants)
@@ -176,19 +176,27 @@ func startGo(t *testing.T, _ *site, p *peer, plants []plant) {
 	p.launch(t, exec.CommandContext(t.Context(), filepath.Join(dir, "goapp")))
 }
 
-// startPython runs a script of testdata. It prefers the environment of make deps, which has the oldest supported Python.
+// startPython runs a script of testdata.
 func startPython(script string) func(*testing.T, *site, *peer, []plant) {
 	return func(t *testing.T, _ *site, p *peer, plants []plant) {
-		dir := t.TempDir()
-		source := filepath.Join(dir, "pushd")
-		err := os.CopyFS(source, os.DirFS(filepath.Join(harness.PythonDir, "pushd")))
-		if err != nil {
-			t.Fatal(err)
-		}
-		writePlanted(t, source, source, plants)
-		python := tool.Find(t, filepath.Join(os.Getenv("HOME"), ".cache/pushd/python/bin/python3"), "python3")
-		cmd := exec.CommandContext(t.Context(), python, filepath.Join("testdata", script))
+		p.launch(t, pythonCommands(t, plants)(filepath.Join("testdata", script)))
+	}
+}
+
+// pythonCommands returns a maker of commands that have a copy of the client, and end with the test. It prefers the
+// environment of make deps, which has the oldest supported Python.
+func pythonCommands(t *testing.T, plants []plant) func(args ...string) *exec.Cmd {
+	dir := t.TempDir()
+	source := filepath.Join(dir, "pushd")
+	err := os.CopyFS(source, os.DirFS(filepath.Join(harness.PythonDir, "pushd")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	writePlanted(t, source, source, plants)
+	python := tool.Find(t, filepath.Join(tool.PythonBin(), "python3"), "python3")
+	return func(args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), python, args...)
 		cmd.Env = append(os.Environ(), "PYTHONPATH="+dir, "PYTHONDONTWRITEBYTECODE=1", "PYTHONUTF8=1")
-		p.launch(t, cmd)
+		return cmd
 	}
 }

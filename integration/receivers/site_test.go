@@ -23,6 +23,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/internal/cell"
 	"github.com/pushd/pushd/integration/internal/harness"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
@@ -40,7 +41,13 @@ type site struct {
 	backend *httptest.Server
 	lastID  atomic.Int64
 	failed  atomic.Bool
-	trials  sync.Map // by id
+	cells   sync.Map // each a runningCell, by id
+}
+
+// runningCell is the test's side of a cell, in either table.
+type runningCell interface {
+	take(cell.Report)
+	token() string // the backend's response to the client
 }
 
 func newSite(t *testing.T) *site {
@@ -69,18 +76,35 @@ func newSite(t *testing.T) *site {
 	}
 	s.routes.HandleFunc("GET /token/{id}", func(w http.ResponseWriter, r *http.Request) {
 		id, _ := strconv.Atoi(r.PathValue("id"))
-		_, _ = io.WriteString(w, s.trial(id).token())
+		_, _ = io.WriteString(w, s.cell(id).token())
 	})
 	s.backend = httptest.NewServer(s.routes)
 	t.Cleanup(s.backend.Close)
 	return s
 }
 
-// trial returns nil for an unknown id.
-func (s *site) trial(id int) *trial {
-	value, _ := s.trials.Load(id)
-	found, _ := value.(*trial)
+// cell returns nil for an unknown id.
+func (s *site) cell(id int) runningCell {
+	value, _ := s.cells.Load(id)
+	found, _ := value.(runningCell)
 	return found
+}
+
+func (s *site) tokenURL(id int) string { return fmt.Sprint(s.backend.URL, "/token/", id) }
+
+// trim has retention remove a topic's events before first, and waits until no node has them. last is its last offset.
+func (s *site) trim(topic string, first, last int) {
+	s.nodes[0].Put("/v1/policies/"+topic, fmt.Sprintf(`{"max_events":%d}`, last-first+1))
+	for _, node := range s.nodes {
+		node.Wait("retention", func() error {
+			var page wire.Page
+			err := node.GetJSON("/v1/topics/"+topic+"/events?after=earliest&limit=1", &page)
+			if err == nil && (len(page.Events) == 0 || page.Events[0].Offset != uint64(first)) {
+				return fmt.Errorf("%s begins with %+v, want offset %d", topic, page.Events, first)
+			}
+			return err
+		})
+	}
 }
 
 // patience is how long a cell may make no progress. It shrinks after a failure, so that a broken client fails in time.

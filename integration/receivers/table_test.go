@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 type program struct {
 	name      string
 	start     func(t *testing.T, s *site, p *peer, plants []plant) // connects it to p, with the plants in its client
-	plants    []plant                                              // make every receiver lose and repeat a token
+	plants    []plant                                              // make every receiver lose and repeat a token, and drop gaps
 	receivers []receiver
 }
 
@@ -33,6 +33,7 @@ type receiver struct {
 	ownText    bool     // its component keeps the text itself, instead of rendering what a hook returns
 	public     bool     // it reads without a token if it can, which saves a page the preflight of each poll
 	tokenless  bool
+	whole      bool // it has no handler, but the text of a stream, which fails at a gap; the table of answers has that condition
 	smallPages bool // its polls bring 100 events, and run the same code as those of the receiver callback
 }
 
@@ -45,13 +46,15 @@ var programs = []program{
 		{name: "iterator", transports: everyTransport, times: true, smallPages: true},
 		{name: "stream", transports: everyTransport, times: true, smallPages: true},
 		{name: "LiveState", transports: everyTransport, smallPages: true},
-		{name: "resumable", transports: everyTransport, times: true, smallPages: true},
+		{name: "LiveStream", transports: everyTransport, whole: true, smallPages: true},
+		{name: "resumable", transports: everyTransport, times: true, whole: true, smallPages: true},
 		{name: "consume", worker: true},
 	}},
 	{"chromium", startPage, pagePlants, []receiver{
 		{name: "useEvents", transports: everyTransport, renders: true, public: true, smallPages: true},
 		{name: "useLiveState", transports: everyTransport, renders: true, public: true, smallPages: true},
 		{name: "usePresence", transports: everyTransport, renders: true, ownText: true, smallPages: true}, // with useConnectionState
+		{name: "useStream", transports: everyTransport, renders: true, whole: true, public: true, smallPages: true},
 		{name: "pusher", tokenless: true},
 	}},
 	{"go", startGo, goPlants, []receiver{
@@ -66,7 +69,7 @@ var programs = []program{
 	}},
 	{"asyncio", startPython("asynchronous.py"), asyncioPlants, []receiver{
 		{name: "subscribe", times: true},
-		{name: "read_stream", times: true},
+		{name: "read_stream", times: true, whole: true},
 		{name: "consume", worker: true},
 	}},
 }
@@ -77,6 +80,7 @@ type condition struct {
 	tokens  int
 	backlog bool        // the receivers start when all tokens are stored
 	short   bool        // it stands in for the long backlog where that takes hundreds of requests
+	dropped int         // so many tokens of the backlog are gone when the receivers start
 	ends    bool        // the topic ends directly after its last token
 	action  cell.Action // of the application, at a few random tokens
 	expires bool        // the clients' tokens expire in the middle
@@ -87,6 +91,7 @@ type condition struct {
 // These run two at a time.
 var conditions = []condition{
 	{name: "short backlog", tokens: 500, backlog: true, short: true},
+	{name: "gap", tokens: 100, backlog: true, dropped: 40},
 	{name: "read is canceled", tokens: 300, action: cell.Cancel},
 	{name: "read times out", tokens: 300, action: cell.Timeout},
 	{name: "handler unsubscribes", tokens: 200, action: cell.Unsubscribe, ends: true},
@@ -107,12 +112,18 @@ var soleConditions = []condition{
 // awaited reports whether the condition occurs in each cell at its own time, which the feed must wait for.
 func (c condition) awaited() bool { return c.action != "" || c.expires }
 
+// kept is the number of tokens that a receiver can get.
+func (c condition) kept() int { return c.tokens - c.dropped }
+
 func (c condition) appliesTo(r receiver, transport string) bool {
+	if c.dropped > 0 {
+		return !r.whole
+	}
 	if c.backlog && !harness.LongChaos() {
 		return c.short == (r.worker || r.smallPages && strings.HasSuffix(transport, "poll"))
 	}
 	if hookFaults[c.planted] != "" {
-		return r.renders && (c.planted == stale || !r.ownText)
+		return r.renders && !r.whole && (c.planted == stale || !r.ownText)
 	}
 	switch c.action {
 	case cell.Timeout:
@@ -131,11 +142,15 @@ func TestEveryEventReachesTheApplication(t *testing.T) {
 		for _, fault := range []string{lost, repeated, omitted, doubled, stale} {
 			t.Run(fault, func(t *testing.T) { run(t, s, peers, condition{name: fault, tokens: 20, planted: fault}) })
 		}
+		t.Run(silent, func(t *testing.T) {
+			run(t, s, peers, condition{tokens: 20, backlog: true, dropped: 5, planted: silent})
+		})
 	})
 	peers := startPrograms(t, s, false)
 	together(conditions, 2, func(c condition) {
 		t.Run(c.name, func(t *testing.T) { run(t, s, peers, c) })
 	})
+	t.Run("answers", func(t *testing.T) { runAnswers(t, s, peers) })
 	for _, c := range soleConditions {
 		t.Run(c.name, func(t *testing.T) { run(t, s, peers, c) })
 	}

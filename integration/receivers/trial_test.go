@@ -78,13 +78,14 @@ func startTrial(t *testing.T, f *feed, p *peer, r receiver, transport string) *t
 	c := &trial{receiver: r, id: int(s.lastID.Add(1)), feed: f, peer: p, changed: make(chan struct{}, 1), judge: newOrderJudge(f)}
 	c.warned = (transport == "ws" || transport == "sse") && random.IntN(2) == 0
 	order := &cell.Cell{
-		Receiver: r.name, Transport: transport, URLs: urlsOf(f.nodes), Balancer: f.balancer, TokenURL: fmt.Sprint(s.backend.URL, "/token/", c.id),
-		Topic: f.topic, After: f.after, Last: f.token(f.last()), Backlog: f.backlog, Action: f.action, Marks: drawMarks(f, random),
+		Receiver: r.name, Transport: transport, URLs: urlsOf(f.nodes), Balancer: f.balancer, TokenURL: s.tokenURL(c.id),
+		Topic: f.topic, After: f.after, Last: f.token(f.last()), Backlog: f.backlog, Gap: f.dropped > 0,
+		Action: f.action, Marks: drawMarks(f, random),
 	}
 	if r.worker {
 		c.judge, order.Consumer = newWorkJudge(f), c.consumer()
 	}
-	s.trials.Store(c.id, c)
+	s.cells.Store(c.id, c)
 	p.send(cell.Order{ID: c.id, Start: order})
 	return c
 }
@@ -142,6 +143,9 @@ func (c *trial) take(r cell.Report) {
 	defer c.mu.Unlock()
 	c.ready, c.acted, c.done = c.ready || r.Ready, c.acted || r.Acted, c.done || r.Done
 	c.shown = cmp.Or(r.Shown, c.shown)
+	if r.Gap != nil && c.err == nil {
+		c.err = c.judge.missed(*r.Gap)
+	}
 	for token := range strings.SplitAfterSeq(r.Got, " ") {
 		if token != "" && c.err == nil {
 			c.err = c.judge.got(token, r.Attempt)
@@ -204,7 +208,7 @@ func (c *trial) receive(t *testing.T, receiving, acted func()) {
 	if c.worker {
 		c.awaitConsumer()
 	} else {
-		c.await("it has the last token", func() bool { return c.judge.count() == f.tokens })
+		c.await("it has the last token", func() bool { return c.judge.count() == f.kept() })
 	}
 	if c.renders {
 		c.await(lastShown, func() bool { return c.shown != "" })
@@ -213,7 +217,7 @@ func (c *trial) receive(t *testing.T, receiving, acted func()) {
 
 // awaitConsumer waits until the nodes owe the worker nothing.
 func (c *trial) awaitConsumer() {
-	c.await("the worker has nearly all tokens", func() bool { return c.judge.count() >= c.feed.tokens-1 })
+	c.await("the worker has nearly all tokens", func() bool { return c.judge.count() >= c.feed.kept()-1 })
 	node := c.feed.nodes[1] // never killed
 	var consumer protocol.Consumer
 	var err error
@@ -243,6 +247,10 @@ func (c *trial) finish(t *testing.T) {
 	case f.planted == "" && err != nil:
 		f.site.failed.Store(true)
 		t.Errorf("after %d of %d tokens: %v", count, f.tokens, err)
+	case f.planted == silent:
+		if !errors.Is(err, errSilentGap) {
+			t.Errorf("the client drops gaps: got %v, want %v", err, errSilentGap)
+		}
 	case hookFaults[f.planted] != "":
 		if want := hookFaults[f.planted]; err == nil || count != f.tokens || !strings.Contains(err.Error(), want) {
 			t.Errorf("a token was %s: got %v after %d tokens, want an error with %q after %d", f.planted, err, count, want, f.tokens)

@@ -13,6 +13,8 @@
 // A cell's topic is a resumable stream and a Pusher channel too. Its first event has the type "start". Tokens follow,
 // of the type "token": each is a JSON string that begins with its offset and ends with its only space. The topic may
 // end after the last token. Applications ignore the events that are not tokens, and never drop a repeated one.
+//
+// A cell of the table of answers is simpler. After start, its receiver shows a stream, and reports each view of it until stop.
 package cell
 
 // Action is what an application does when its handler gets a marked token, once per mark.
@@ -41,8 +43,25 @@ type Cell struct {
 	Consumer  string             `json:"consumer"` // of the tokens, for a worker
 	Last      string             `json:"last"`     // the last token
 	Backlog   bool               `json:"backlog"`  // all tokens are published between ready and go
+	Gap       bool               `json:"gap"`      // the first tokens of the backlog are gone before go
 	Action    Action             `json:"action"`
 	Marks     map[string]float64 `json:"marks"` // milliseconds, by token
+
+	SilenceMs int    `json:"silence_ms"` // after which an answer has stalled; 0 means the default
+	Page      string `json:"page"`       // the URL of a recipe's page, for the receiver "frame"
+}
+
+// Gap is a range of offsets that the application has learned are gone.
+type Gap struct {
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"`
+}
+
+// View is what the user sees of an answer.
+type View struct {
+	Text   string `json:"text"`
+	Status string `json:"status"` // as in the snapshot of LiveStream
+	Code   string `json:"code"`   // of the error, if the receiver has one
 }
 
 // Order is a line from the test.
@@ -59,8 +78,10 @@ type Report struct {
 	Ready   bool   `json:"ready,omitempty"`
 	Got     string `json:"got,omitempty"`     // one or more tokens, joined
 	Attempt int    `json:"attempt,omitempty"` // of those tokens, from a worker
-	Acted   bool   `json:"acted,omitempty"`   // the action has happened, and is not just scheduled
-	Shown   string `json:"shown,omitempty"`   // all that a component has rendered, once that ends with the last token
-	Error   string `json:"error,omitempty"`   // a gap, or a failure that is neither temporary nor the application's own
+	Gap     *Gap   `json:"gap,omitempty"`
+	Acted   bool   `json:"acted,omitempty"` // the action has happened, and is not just scheduled
+	Shown   string `json:"shown,omitempty"` // all that a component has rendered, once that ends with the last token
+	Error   string `json:"error,omitempty"` // a failure that is neither temporary nor the application's own
+	View    *View  `json:"view,omitempty"`
 	Done    bool   `json:"done,omitempty"`
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/pushd/pushd/integration/internal/cell"
@@ -13,12 +12,16 @@ import (
 
 const concurrency = 100
 
-// next is left by Close, from another goroutine.
+// next is left by Close, from another goroutine. It gets gaps as errors.
 func (a *app) next(ctx context.Context) error {
-	return a.subscribe(ctx, func(sub *client.Subscription) error {
+	return a.subscribe(ctx, nil, func(sub *client.Subscription) error {
 		defer context.AfterFunc(ctx, sub.Close)()
 		return a.repeat(context.WithoutCancel(ctx), func(ctx context.Context) error {
 			event, err := sub.Next(ctx)
+			if gap, ok := errors.AsType[*client.GapError](err); ok {
+				a.missed(gap.Gap)
+				return nil
+			}
 			if err == nil {
 				a.handle(event)
 			}
@@ -29,7 +32,7 @@ func (a *app) next(ctx context.Context) error {
 
 // all is left by the end of its context, or by returning from its loop.
 func (a *app) all(ctx context.Context) error {
-	return a.subscribe(ctx, func(sub *client.Subscription) error {
+	return a.subscribe(ctx, a.missed, func(sub *client.Subscription) error {
 		return a.repeat(ctx, func(ctx context.Context) error {
 			for event, err := range sub.All(ctx) {
 				if err != nil {
@@ -46,9 +49,10 @@ func (a *app) all(ctx context.Context) error {
 }
 
 // subscribe continues from the cursor of the last subscription.
-func (a *app) subscribe(ctx context.Context, read func(*client.Subscription) error) error {
+func (a *app) subscribe(ctx context.Context, onGap func(protocol.Gap), read func(*client.Subscription) error) error {
 	sub, err := a.client.Subscribe(ctx, client.SubscribeOptions{
 		Topics: []string{a.Topic}, After: a.After, Transport: client.Transport(a.Transport), PollEvery: 250 * time.Millisecond,
+		OnGap: onGap,
 	})
 	if err != nil {
 		return err
@@ -75,6 +79,10 @@ func (a *app) handle(event client.Event) (marked bool) {
 	return marked
 }
 
+func (a *app) missed(gap protocol.Gap) {
+	a.report(cell.Report{Gap: &cell.Gap{From: gap.From, To: gap.To}})
+}
+
 func (a *app) work(_ context.Context, d client.LeasedEvent) error {
 	token := tokenOf(d.Event)
 	a.act(token)
@@ -85,7 +93,7 @@ func (a *app) work(_ context.Context, d client.LeasedEvent) error {
 func (a *app) consume(ctx context.Context) error {
 	return a.client.Consume(ctx, a.Consumer, a.work, client.ConsumeOptions{
 		Concurrency: concurrency,
-		OnGap:       func(gap protocol.Gap) { a.report(cell.Report{Error: fmt.Sprintf("got the gap %+v", gap)}) },
+		OnGap:       a.missed,
 		OnError:     func(error) {}, // the worker continues
 	})
 }
@@ -95,8 +103,8 @@ func (a *app) pull(ctx context.Context) error {
 	settling := context.WithoutCancel(ctx)
 	return a.repeat(ctx, func(ctx context.Context) error {
 		pulled, err := a.client.Pull(ctx, a.Consumer, client.PullOptions{Limit: concurrency, Wait: 10 * time.Second})
-		if len(pulled.Gaps) > 0 {
-			return fmt.Errorf("got the gaps %+v", pulled.Gaps)
+		for _, gap := range pulled.Gaps {
+			a.missed(gap)
 		}
 		var handled []string
 		for _, d := range pulled.Events {

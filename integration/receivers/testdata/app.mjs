@@ -2,6 +2,7 @@
 import { Client } from "@pushd/client";
 
 export const POLL_MS = 400;
+const FIRST_TOKEN = 2; // its offset
 const TIMEOUT_MS = 30000; // dozens of clients share one event loop, on a machine that may be busy
 const REPORT_MS = 50; // for which tokens are collected
 
@@ -120,6 +121,8 @@ class App {
     return this.act(event.data);
   };
 
+  onGap = ({ from, to }) => this.report({ gap: { from, to } });
+
   onError = (error) => {
     if (error instanceof Planned) this.uncaught--;
     else if (!error?.temporary) this.fail(error);
@@ -127,24 +130,27 @@ class App {
 
   /** The options of a subscription that continues the last one. */
   get options() {
-    return { after: this.cursor, via: this.cell.transport, pollMs: POLL_MS, onGap: (gap) => this.fail(gap), onError: this.onError };
+    return { after: this.cursor, via: this.cell.transport, pollMs: POLL_MS, onGap: this.onGap, onError: this.onError };
   }
 }
 
 /**
  * The options of a live state, which is the text of the tokens. The application has got a token when its state has it.
- * The first load is slow, so events queue behind it. Only a failure of reduce or a remount has a reason to load again, and
- * reads the topic as its database; after any other reload, tokens are missing. An unsubscribe continues from initial.
+ * The first load is slow, so events queue behind it. Only a gap, a failure of reduce or a remount has a reason to load
+ * again, and reads the topic as its database; after any other reload, tokens are missing. An unsubscribe continues from
+ * initial. So does the state that precedes a gap, and the load is how the application learns of that.
  */
 export function liveOptions(app) {
-  const { action, transport } = app.cell;
+  const { action, transport, gap, after } = app.cell;
+  if (gap) app.place ??= { state: { loaded: 0, count: 0, text: "" }, cursor: after };
   return {
     via: transport,
     pollMs: POLL_MS,
-    initial: action === "unsubscribe" ? app.place : undefined,
+    initial: gap || action === "unsubscribe" ? app.place : undefined,
     async load() {
       await app.ready();
-      const events = app.count && (action === "throw" || action === "cancel") ? await storedTokens(app) : [];
+      const events = gap || app.count && (action === "throw" || action === "cancel") ? await storedTokens(app) : [];
+      if (gap && !app.count) app.onGap({ from: FIRST_TOKEN, to: events[0].offset - 1 });
       for (const event of events.slice(app.count)) app.got(event.data);
       return { loaded: events.at(-1)?.offset ?? 0, count: events.length, text: events.map((event) => event.data).join("") };
     },

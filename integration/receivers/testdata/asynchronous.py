@@ -9,6 +9,7 @@ from contextlib import suppress
 import aiohttp
 
 import pushd
+from worker_gaps import watch_gaps
 
 CONCURRENCY = 16
 
@@ -36,6 +37,9 @@ class App:
 
     def report(self, **fields):
         print(json.dumps({"id": self.number, **fields}), flush=True)
+
+    def missed(self, gap):
+        self.report(gap={"from": gap.first, "to": gap.last})
 
     def stop(self):
         self.finished = True
@@ -98,10 +102,8 @@ class App:
         return await anext(iterator, None)
 
     async def subscribe(self):
-        def on_gap(gap):
-            self.report(error=f"got the gap {gap}")
-
-        async with await self.client.subscribe(self.cell["topic"], after=self.cursor, on_gap=on_gap) as subscription:
+        subscription = await self.client.subscribe(self.cell["topic"], after=self.cursor, on_gap=self.missed)
+        async with subscription:
             try:
                 while event := await self.read(subscription):
                     if event.type == "token":
@@ -122,13 +124,31 @@ class App:
                     await self.act(text)
         self.finished = True
 
+    async def answer(self):
+        """After a restart it returns early, and so reads anew."""
+        text, status, code = "", "failed", ""
+        try:
+            silence = self.cell["silence_ms"] / 1000 or 120
+            async with self.client.read_stream(self.cell["topic"], silence=silence) as reader:
+                async for chunk in reader:
+                    text += chunk
+                    self.report(view={"text": text, "status": "streaming"})
+                status = reader.outcome
+        except pushd.Error as error:
+            if error.code == "stream_restarted":
+                return
+            status, code = "stalled" if error.code == "stream_stalled" else "failed", error.code
+        self.report(view={"text": text, "status": status, "code": code})
+        self.finished = True
+
     async def consume(self):
         async def handler(event):
             if event.type == "token":
                 await self.act(event.data)
                 self.report(got=event.data, attempt=event.attempt)
 
-        await self.client.consume(self.cell["consumer"], handler, concurrency=CONCURRENCY)
+        with watch_gaps(self.cell["consumer"], self.missed):
+            await self.client.consume(self.cell["consumer"], handler, concurrency=CONCURRENCY)
 
 
 async def main():

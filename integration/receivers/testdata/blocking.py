@@ -8,6 +8,7 @@ import traceback
 from urllib.request import ProxyHandler, build_opener
 
 import pushd
+from worker_gaps import watch_gaps
 
 CONCURRENCY = 16
 
@@ -35,6 +36,9 @@ class App:
     def report(self, **fields):
         with output:
             print(json.dumps({"id": self.number, **fields}), flush=True)
+
+    def missed(self, gap):
+        self.report(gap={"from": gap.first, "to": gap.last})
 
     def stop(self):
         self.finished = True
@@ -80,10 +84,7 @@ class App:
         self.report(acted=True)
 
     def subscribe(self):
-        def on_gap(gap):
-            self.report(error=f"got the gap {gap}")
-
-        with self.client.subscribe(self.cell["topic"], after=self.cursor, on_gap=on_gap) as subscription:
+        with self.client.subscribe(self.cell["topic"], after=self.cursor, on_gap=self.missed) as subscription:
             self.entered(subscription.close)
             try:
                 for event in subscription:
@@ -104,7 +105,8 @@ class App:
 
         stop = threading.Event()
         self.entered(stop.set)
-        self.client.consume(self.cell["consumer"], handler, concurrency=CONCURRENCY, stop=stop)
+        with watch_gaps(self.cell["consumer"], self.missed):
+            self.client.consume(self.cell["consumer"], handler, concurrency=CONCURRENCY, stop=stop)
 
 
 def main():

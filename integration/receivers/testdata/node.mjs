@@ -1,9 +1,11 @@
 // The receivers of the JavaScript client in Node.
 import { createInterface } from "node:readline";
 import { LiveState } from "@pushd/client/live-state";
+import { LiveStream } from "@pushd/client/live-stream";
 import { createResumableStreamContext } from "@pushd/client/server";
 import WebSocket from "ws";
 import { POLL_MS, Planned, aborted, liveOptions, serve, sleep } from "./app.mjs";
+import { show, streamOptions, takeTokens } from "./streams.mjs";
 
 const NEIGHBOR_TOKENS = 150; // after which a neighbor subscribes or unsubscribes
 
@@ -89,9 +91,39 @@ async function read(app, source, signal, handle) {
 }
 
 async function liveState(app, signal) {
+  if (app.cell.gap) await app.ready(); // otherwise its load does that
   const onChange = ({ status, error }) => status === "closed" && error && app.fail(error);
   const live = new LiveState(app.client, app.cell.topic, { ...liveOptions(app), onChange });
   signal.addEventListener("abort", () => live.close());
+  await aborted(signal);
+}
+
+const liveStream = (take) => async (app, signal) => {
+  const live = new LiveStream(app.client, app.cell.topic, { ...streamOptions(app), onChange: (snapshot) => take(app, snapshot) });
+  signal.addEventListener("abort", () => live.close());
+  await aborted(signal);
+};
+
+async function liveTokens(app, signal) {
+  await app.ready();
+  if (!signal.aborted) await liveStream(takeTokens)(app, signal);
+}
+
+/** After a restart it returns early, and so reads anew. */
+async function resumedAnswer(app, signal) {
+  const { client, cell } = app, dot = cell.topic.lastIndexOf(".");
+  const context = createResumableStreamContext({ client, prefix: cell.topic.slice(0, dot), replayEnded: true, silenceMs: cell.silence_ms || undefined });
+  let text = "";
+  try {
+    for await (const chunk of await context.resumeExistingStream(cell.topic.slice(dot + 1))) {
+      text += chunk;
+      show(app, { text, status: "streaming" });
+    }
+    show(app, { text, status: "complete" });
+  } catch (error) {
+    if (error.code === "stream_restarted") return;
+    show(app, { text, status: error.code === "stream_stalled" ? "stalled" : "failed", error });
+  }
   await aborted(signal);
 }
 
@@ -103,10 +135,13 @@ async function consume(app, signal) {
     app.got(event.data, event.attempt);
   };
   const onError = (error) => error.code === "lease_lost" || app.onError(error);
-  await app.client.consume(app.cell.consumer, handler, { concurrency: 100, onGap: app.options.onGap, onError, signal }).done;
+  await app.client.consume(app.cell.consumer, handler, { concurrency: 100, onGap: app.onGap, onError, signal }).done;
 }
 
-const receivers = { callback, shared, iterator, stream, LiveState: liveState, resumable, consume };
+const receivers = {
+  callback, shared, iterator, stream, LiveState: liveState, LiveStream: liveTokens, resumable, consume,
+  "LiveStream answer": liveStream(show), "resumable answer": resumedAnswer,
+};
 const take = serve(receivers, (report) => process.stdout.write(JSON.stringify(report) + "\n"), () => ({ WebSocket }));
 for await (const line of createInterface({ input: process.stdin })) take(JSON.parse(line));
 process.exit();

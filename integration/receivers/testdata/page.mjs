@@ -1,10 +1,11 @@
 // The receivers of a page: the React hooks, and pusher-js with the recovery add-on.
 import { recover } from "@pushd/client/pusher-recovery";
-import { useConnectionState, useEvents, useLiveState, usePresence } from "@pushd/client/react";
+import { useConnectionState, useEvents, useLiveState, usePresence, useStream } from "@pushd/client/react";
 import Pusher from "pusher-js";
-import { Activity, Component, createElement as h, useEffect, useRef, useState } from "react";
+import { Activity, Component, createElement as h, useEffect, useLayoutEffect, useRef, useState } from "react";
 import { createRoot } from "react-dom/client";
 import { Planned, aborted, liveOptions, serve } from "./app.mjs";
+import { show, streamOptions, takeTokensInEffect } from "./streams.mjs";
 
 const KEPT = 1000; // events of useEvents
 
@@ -24,6 +25,19 @@ function Live({ app, live }) {
   const { state, status, error } = useLiveState(app.client, app.cell.topic, live);
   useEffect(() => void (status === "closed" && error && app.fail(error)), [app, status, error]);
   return h(Answer, { app, text: state?.text ?? "" });
+}
+
+function Stream({ app }) {
+  const snapshot = useStream(app.client, app.cell.topic, streamOptions(app));
+  useEffect(() => takeTokensInEffect(app, snapshot), [app, snapshot]);
+  return h(Answer, { app, text: snapshot.text });
+}
+
+/** Reports every render that is committed. */
+function StreamedAnswer({ app }) {
+  const paragraph = useRef(), snapshot = useStream(app.client, app.cell.topic, streamOptions(app));
+  useLayoutEffect(() => show(app, { ...snapshot, text: paragraph.current.textContent }));
+  return h("p", { ref: paragraph }, snapshot.text);
 }
 
 /** Keeps its own state, and tells a room how far it has read. It shows its text while that room and the connection are current. */
@@ -71,14 +85,30 @@ function Tab({ app, children }) {
 }
 
 const mounted = (component) => async (app, signal) => {
-  if (component !== Live) await app.ready(); // whose load does that
+  if (component !== Live || app.cell.gap) await app.ready(); // otherwise its load does that
   if (signal.aborted) return;
   const root = createRoot(document.createElement("div"));
   root.render(h(Tab, { app }, h(component, { app, before: app.text, options: app.options, live: liveOptions(app) })));
   signal.addEventListener("abort", () => root.unmount());
   await aborted(signal);
-  if (app.finished && component !== Live && app.uncaught) throw new Error(`onError has missed ${app.uncaught} failures of onEvent`);
+  if (app.finished && component !== Live && component !== Stream && app.uncaught) throw new Error(`onError has missed ${app.uncaught} failures of onEvent`);
 };
+
+async function streamedAnswer(app, signal) {
+  const root = createRoot(document.createElement("div"));
+  root.render(h(StreamedAnswer, { app }));
+  signal.addEventListener("abort", () => root.unmount());
+  await aborted(signal);
+}
+
+/** Opens the page of a recipe, which posts its reports. */
+async function frame(app, signal) {
+  const element = Object.assign(document.createElement("iframe"), { src: app.cell.page });
+  addEventListener("message", ({ source, data }) => source === element.contentWindow && app.report(data), { signal });
+  document.documentElement.append(element);
+  await aborted(signal);
+  element.remove();
+}
 
 /** Leaving disconnects, because unsubscribing forgets the position. A backlog is what was published while it was disconnected. */
 async function pusher(app, signal) {
@@ -94,7 +124,7 @@ async function subscribeWithPusher(app) {
   const [wsHost, wsPort] = app.cell.balancer.split(":");
   const client = recover(new Pusher("key", { cluster: "none", wsHost, wsPort, wssPort: wsPort, forceTLS: false, enableStats: false, enabledTransports: ["ws"] }));
   const channel = client.subscribe(app.cell.topic.split(".").at(-1));
-  channel.bind("pusher:gap", (gap) => app.fail(gap));
+  channel.bind("pusher:gap", app.onGap);
   channel.bind("token", (token) => {
     app.got(token);
     app.act(token, true);
@@ -105,7 +135,10 @@ async function subscribeWithPusher(app) {
 
 // A browser opens six connections per host, so each cell has its own name for the loopback address.
 const clientOptions = (cell, id) => ({ url: cell.urls.map((url) => url.replace("127.0.0.1", `cell${id}.localhost`)), keepStreams: true });
-const receivers = { useEvents: mounted(Events), useLiveState: mounted(Live), usePresence: mounted(Reading), pusher };
+const receivers = {
+  useEvents: mounted(Events), useLiveState: mounted(Live), usePresence: mounted(Reading), useStream: mounted(Stream), pusher,
+  "useStream answer": streamedAnswer, frame,
+};
 const orders = new WebSocket(location.href.replace("http", "ws") + "/orders");
 const take = serve(receivers, (report) => orders.send(JSON.stringify(report)), clientOptions);
 orders.onmessage = ({ data }) => take(JSON.parse(data));
