@@ -24,7 +24,7 @@ import (
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 const (
-	maxSearches   = 256 // that run or wait
+	maxSearches   = 256 // that run or wait; a further one gets 503 overloaded
 	maxQueryBytes = 256 // the rest of a query is ignored
 )
 

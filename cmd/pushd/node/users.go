@@ -20,7 +20,7 @@ type userQuestion struct {
 }
 
 // users merges the users of all nodes, or of one. A user can be among the first on one node and not on another, so a second
-// round completes the rows that the first has chosen.
+// round completes the rows that the first has chosen. A user who is among the first on no node is left out.
 func (n *Node) users(ctx context.Context, q protocol.UserQuery) (protocol.UserList, error) {
 	of, err := n.nodesNamed(q.Node)
 	if err != nil {

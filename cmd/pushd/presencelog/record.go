@@ -150,7 +150,8 @@ func (r *record) begins(e *protocol.Event) {
 	}
 }
 
-// recall adds members whose join events are no longer retained.
+// recall adds members whose join events are no longer retained. Only those still present can be recalled, so the record
+// misses the leave of such a member during a change of leader.
 func (r *record) recall(there []protocol.Member) {
 	for _, m := range there {
 		if _, gone := r.gone[m.ID]; !gone && m.Since.Before(r.expired) {
