@@ -155,7 +155,7 @@ class StoredStream {
     if (own?.failed?.aborted) throw own.failed.reason;
     const { client, topic, options: { silenceMs = SILENCE_MS } } = this;
     let /** @type {unknown} */ failure = closedError(topic), /** @type {Transcript | undefined} */ transcript;
-    let committed = skip > 0; // the caller has text of one attempt
+    let lastHarmless = skip > 0 ? 2 : Infinity; // a restart after this offset may replace text that the caller has; a queued job's is at 2
     const subscription = client.subscribe(topic, { after: "earliest", onGap: async (gap) => (await located).survives(gap) || fail(expiredError(topic)) });
     /** @type {Promise<Transcript>} */
     const located = Promise.resolve(own?.restart ?? lastRestart(client, topic, subscription.closer.signal)).then((first) => new Transcript(topic, first));
@@ -171,10 +171,10 @@ class StoredStream {
         transcript ??= await located;
         if (subscription.closed) break;
         if (transcript.includes(event)) {
-          if (isRestart(event) && replaces(Number(event.offset), committed, own)) throw restartedError(topic);
+          if (isRestart(event) && Number(event.offset) > Math.min(lastHarmless, own?.restart ?? Infinity)) throw restartedError(topic);
           const text = transcript.read(event);
           if (event.end) return;
-          committed ||= text !== "";
+          if (text) lastHarmless = 0;
           if (text.length > skip) yield text.slice(skip);
           skip = Math.max(0, skip - text.length);
         }
@@ -186,9 +186,3 @@ class StoredStream {
     }
   }
 }
-
-/**
- * Whether a restart fails a reader. No text precedes one that follows the start directly, as that of a queued job does.
- * @param {number} offset the restart's @param {boolean} committed the reader's caller has text @param {Attempt} [own]
- */
-function replaces(offset, committed, own) { return own?.restart && offset > own.restart || committed && offset > 2; }

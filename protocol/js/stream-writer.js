@@ -3,7 +3,7 @@
 // A chunk is a JSON string, which keeps a surrogate pair intact that is split between chunks. While its source is silent,
 // a writer publishes ephemeral heartbeats, so readers time out only if the writer is gone.
 
-import { SILENCE_MS, failedError, isRestart, lastRestart, restartedError } from "./transcript.js";
+import { SILENCE_MS, failedError, findRestart, isRestart, lastRestart, restartedError } from "./transcript.js";
 import { PushdError, backoff, newID, sleep } from "./wire.js";
 
 /** @import { Client, Page, Published, PublishOptions } from "./pushd.js" */
@@ -19,13 +19,13 @@ const LONGEST_HEARTBEAT_MS = 10000; // readers may have a shorter silenceMs than
 
 /**
  * The page with the last event. A replica without a leader may not know the stream yet, which must not pass for unknown.
- * @param {Client} client @param {string} topic @param {boolean} [ended] the topic is known to have ended, so the page must show that
+ * @param {Client} client @param {string} topic @param {(page: Page) => unknown} [suffices] whether a page is current enough
  * @returns {Promise<Page>}
  */
-export async function lastPage(client, topic, ended) {
+export async function lastPage(client, topic, suffices = (page) => page.up_to_date || page.events.length) {
   for (let attempt = 1; attempt <= STREAM_TRIES; attempt++) {
     const page = await client.history(topic, { after: "-1" });
-    if (ended ? page.ended || page.events[0]?.end : page.up_to_date || page.events.length) return page;
+    if (suffices(page)) return page;
     await sleep(backoff(attempt));
   }
   throw new PushdError("no_leader", `no node knows whether the stream ${topic} exists`, 503);
@@ -135,16 +135,27 @@ export class PlainWriter {
 
   /**
    * Ends the topic. If it cannot, as without the permission end, an event that is not a chunk makes the readers fail.
-   * "complete" is conditional, because it would otherwise vouch for the text of a restart that this writer has not seen.
    * @param {string} outcome @returns {Promise<void>}
    */
   async finish(outcome) {
     try {
-      await endStream(this.client, this.topic, outcome, outcome === "complete" ? this.offset : undefined);
-    } catch (/** @type {any} */ err) {
-      if (err?.code === "offset_mismatch") return this.finish("failed");
+      await this.endUnlessReplaced(outcome);
+    } catch (err) {
       console.error(`pushd: the stream ${this.topic} could not be ended:`, err);
       await this.client.publish(this.topic, "", { type: "failed" }).catch(console.error);
+    }
+  }
+
+  /** The end is conditional, because it would otherwise decide the outcome of a restart that this writer has not seen. @param {string} outcome */
+  async endUnlessReplaced(outcome) {
+    const { client, topic } = this;
+    try {
+      await endStream(client, topic, outcome, this.offset);
+    } catch (/** @type {any} */ err) {
+      if (err?.code !== "offset_mismatch") throw err;
+      const restart = await lastPage(client, topic, (page) => page.up_to_date).then(() => findRestart(client, topic)).catch((cause) => void console.error(cause));
+      if (restart) console.error(`pushd: the stream ${topic} failed:`, restartedError(topic));
+      else await endStream(client, topic, restart === 0 ? outcome : "failed"); // without a search, the text may be another attempt's
     }
   }
 
@@ -166,6 +177,8 @@ export class PlainWriter {
 export class RestartingWriter extends PlainWriter {
   restart = 0; // the offset of this attempt's restart
   requests = 0;
+  /** @type {number | undefined} of the topic at the restart */
+  epoch;
   unsent = "";
   /** @type {Promise<void> | undefined} while there is text to send */
   sending;
@@ -236,6 +249,8 @@ export class RestartingWriter extends PlainWriter {
   /** The ids are not numbered. @type {PlainWriter["append"]} */
   async append(data, options) {
     const stored = await this.client.publish(this.topic, data, { id: `${this.writer}-${++this.requests}`, tries: STREAM_TRIES, ...options });
+    this.epoch ??= stored.epoch;
+    if (stored.epoch !== this.epoch) throw this.disturbedError(); // a new topic of this name has reached the same offset
     this.offset = Number(stored.offset);
     return stored;
   }
@@ -247,9 +262,11 @@ export class RestartingWriter extends PlainWriter {
     } catch (/** @type {any} */ err) {
       if (err?.code !== "offset_mismatch") throw err;
       await this.checkRestart();
-      throw new PushdError("stream_failed", `the stream ${this.topic} was deleted or has a second writer`, 409);
+      throw this.disturbedError();
     }
   }
+
+  disturbedError() { return new PushdError("stream_failed", `the stream ${this.topic} was deleted or has a second writer`, 409); }
 
   async checkRestart() {
     if (await lastRestart(this.client, this.topic) > this.restart) throw restartedError(this.topic);
@@ -257,7 +274,7 @@ export class RestartingWriter extends PlainWriter {
 
   /** Of a topic that has ended. An end that has expired counts as a failure. @returns {Promise<"complete"|"stopped"|"failed">} */
   async outcome() {
-    const [end] = (await lastPage(this.client, this.topic, true)).events;
+    const [end] = (await lastPage(this.client, this.topic, (page) => page.ended || page.events[0]?.end)).events;
     if (!end || end.data === "failed") return "failed";
     return end.data === "complete" ? "complete" : "stopped";
   }

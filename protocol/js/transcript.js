@@ -31,16 +31,15 @@ export function failedError(topic) { return new PushdError("stream_failed", `the
  * Returns the offset of a stream's last restart, or 0. It never rejects: a reader that misses a restart here meets it later.
  * @param {Client} client @param {string} topic @param {AbortSignal} [signal] @returns {Promise<number>}
  */
-export async function lastRestart(client, topic, signal) {
-  try {
-    for (let before = /** @type {number | string | undefined} */ ("latest"); ;) {
-      const page = await client.history(topic, { before, types: "start", limit: 2, signal }); // an end passes every filter
-      const restart = page.events.filter(isRestart).pop();
-      if (restart || !page.has_older) return restart?.offset ?? 0;
-      before = page.before;
-    }
-  } catch {
-    return 0;
+export function lastRestart(client, topic, signal) { return findRestart(client, topic, signal).catch(() => 0); }
+
+/** Like lastRestart, but it rejects if the search fails. @param {Client} client @param {string} topic @param {AbortSignal} [signal] @returns {Promise<number>} */
+export async function findRestart(client, topic, signal) {
+  for (let before = /** @type {number | string | undefined} */ ("latest"); ;) {
+    const page = await client.history(topic, { before, types: "start", limit: 2, signal }); // an end passes every filter
+    const restart = page.events.filter(isRestart).pop();
+    if (restart || !page.has_older) return restart?.offset ?? 0;
+    before = page.before;
   }
 }
 
@@ -48,6 +47,7 @@ export async function lastRestart(client, topic, signal) {
 export class Transcript {
   offset = 0; // of the last event that was read
   numbered = false; // the ids end with their offsets
+  stem = ""; // what precedes the number in the first id, if it has one
 
   /** @param {string} topic @param {number} first the offset of the restart at which to begin, or 0 */
   constructor(topic, first) {
@@ -55,8 +55,11 @@ export class Transcript {
     this.first = first;
   }
 
-  /** Whether an event is part of the text's attempt or a later one. Ephemeral events are not. @param {PushdEvent} event */
-  includes({ offset }) { return offset !== undefined && offset >= this.first; }
+  /** Whether an event is part of the text's attempt or a later one. Ephemeral events are not. Pass every event, so that it learns the stem. @param {PushdEvent} event */
+  includes({ offset, id }) {
+    if (offset === 1 && id.endsWith(".1")) this.stem = id.slice(0, -1);
+    return offset !== undefined && offset >= this.first;
+  }
 
   /** Whether a gap costs only attempts that were replaced. @param {Gap} gap */
   survives({ reason, to }) { return reason === "expired" && to > 0 && to < this.first; }
@@ -69,7 +72,8 @@ export class Transcript {
     if (offset === 1 || restart) this.numbered = offset === 1 && id.endsWith(".1");
     if (end ? data === "failed" : type === "failed") throw failedError(topic);
     if (end || restart) return ""; // anyone may stop a stream, so the id of an end has no number
-    if (this.numbered && !id.endsWith(`.${offset}`)) {
+    const numbered = this.numbered || this.stem && id.startsWith(this.stem); // a replaced writer's chunk can follow the restart
+    if (numbered && !id.endsWith(`.${offset}`)) {
       throw malformed(`the stream ${topic} has lost a chunk or has a second writer: its first id ends with .1, but event ${offset} has the id ${JSON.stringify(id)}`);
     }
     if (offset === 1 && type !== "start" && !this.numbered) throw malformed(`the stream ${topic} has no start event; its topic may have been deleted while it was written`);

@@ -7,10 +7,10 @@ export type WriterOptions = {
 };
 /**
  * The page with the last event. A replica without a leader may not know the stream yet, which must not pass for unknown.
- * @param {Client} client @param {string} topic @param {boolean} [ended] the topic is known to have ended, so the page must show that
+ * @param {Client} client @param {string} topic @param {(page: Page) => unknown} [suffices] whether a page is current enough
  * @returns {Promise<Page>}
  */
-export declare function lastPage(client: Client, topic: string, ended?: boolean): Promise<Page>;
+export declare function lastPage(client: Client, topic: string, suffices?: (page: Page) => unknown): Promise<Page>;
 /** @param {Client} client @param {string} topic @param {string} outcome @param {number} [ifMatch] @returns {Promise<Published>} */
 export declare function endStream(client: Client, topic: string, outcome: string, ifMatch?: number): Promise<Published>;
 /** Writes a new topic once, and ends it whatever happens. Each id ends with the event's intended offset, so chunks are sent without waiting. */
@@ -46,10 +46,11 @@ export declare class PlainWriter {
     sendHeartbeats(signal: AbortSignal): Promise<void>;
     /**
      * Ends the topic. If it cannot, as without the permission end, an event that is not a chunk makes the readers fail.
-     * "complete" is conditional, because it would otherwise vouch for the text of a restart that this writer has not seen.
      * @param {string} outcome @returns {Promise<void>}
      */
     finish(outcome: string): Promise<void>;
+    /** The end is conditional, because it would otherwise decide the outcome of a restart that this writer has not seen. @param {string} outcome */
+    endUnlessReplaced(outcome: string): Promise<void>;
     stopped(): Promise<void>;
     existsError(): PushdError;
 }
@@ -60,6 +61,8 @@ export declare class PlainWriter {
 export declare class RestartingWriter extends PlainWriter {
     restart: number;
     requests: number;
+    /** @type {number | undefined} of the topic at the restart */
+    epoch: number | undefined;
     unsent: string;
     /** @type {Promise<void> | undefined} while there is text to send */
     sending: Promise<void> | undefined;
@@ -72,6 +75,7 @@ export declare class RestartingWriter extends PlainWriter {
     send(signal: AbortSignal): Promise<void>;
     /** Explains the refusal of a conditional request. @param {Promise<Published>} request @returns {Promise<Published>} */
     fenced(request: Promise<Published>): Promise<Published>;
+    disturbedError(): PushdError;
     checkRestart(): Promise<void>;
     /** Of a topic that has ended. An end that has expired counts as a failure. @returns {Promise<"complete"|"stopped"|"failed">} */
     outcome(): Promise<"complete" | "stopped" | "failed">;

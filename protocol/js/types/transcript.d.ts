@@ -17,16 +17,19 @@ export declare function failedError(topic: string): PushdError;
  * @param {Client} client @param {string} topic @param {AbortSignal} [signal] @returns {Promise<number>}
  */
 export declare function lastRestart(client: Client, topic: string, signal?: AbortSignal): Promise<number>;
+/** Like lastRestart, but it rejects if the search fails. @param {Client} client @param {string} topic @param {AbortSignal} [signal] @returns {Promise<number>} */
+export declare function findRestart(client: Client, topic: string, signal?: AbortSignal): Promise<number>;
 /** Checks the events of one stream, in order. */
 export declare class Transcript {
     topic: string;
     first: number;
     offset: number;
     numbered: boolean;
+    stem: string;
     /** @param {string} topic @param {number} first the offset of the restart at which to begin, or 0 */
     constructor(topic: string, first: number);
-    /** Whether an event is part of the text's attempt or a later one. Ephemeral events are not. @param {PushdEvent} event */
-    includes({ offset }: PushdEvent): boolean;
+    /** Whether an event is part of the text's attempt or a later one. Ephemeral events are not. Pass every event, so that it learns the stem. @param {PushdEvent} event */
+    includes({ offset, id }: PushdEvent): boolean;
     /** Whether a gap costs only attempts that were replaced. @param {Gap} gap */
     survives({ reason, to }: Gap): boolean;
     /** Returns what an included event adds to the text. It throws if the event fails the stream. @param {PushdEvent} event @returns {string} */

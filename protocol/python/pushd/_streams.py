@@ -40,7 +40,8 @@ class Outbox:
         self._cluster = cluster
         self._path = f"/v1/topics/{self.topic}/events"
         self._writer = uuid4()
-        self._offset = 0  # of the last event stored
+        self._offset = 0  # of the last event stored, which each further request requires to be the topic's last
+        self._first = 0  # the offset of this writer's start
         self._chunks: deque[str] = deque()  # each fits into an event
         self._characters = 0
         self._last_chunk = self._last_request = 0.0  # when each was sent
@@ -70,12 +71,12 @@ class Outbox:
     def claim(self) -> Steps[Pages | Outcome]:
         """Returns a subscription to restarts and the end, or the outcome of a stream that is not to be written."""
         try:
-            start = yield from self._append(None, {"If-Match": '"0"'}, type="start")
+            start = yield from self._append(None, {}, type="start")
         except Error as error:
             if error.code not in ("offset_mismatch", "topic_ended"):
                 raise
         else:
-            return self._starts_after(start)
+            return self._begin(start)
         last, _ = yield from last_event(self._cluster, self.topic)
         if last and last.end and last.offset == 1:
             return "stopped"
@@ -92,7 +93,7 @@ class Outbox:
             self._last_chunk = time.monotonic()
             text = "".join(self._chunks[n] for n in range(count))
             body = json.dumps(text, ensure_ascii=False).encode(errors="backslashreplace")  # of half a surrogate pair
-            stored = yield from self._append(body, {"Content-Type": "application/json"})
+            stored = yield from self._fenced(self._append(body, {"Content-Type": "application/json"}))
             if stored.offset != self._offset:
                 raise self._disturbed()
         elif time.monotonic() >= self._last_request + HEARTBEAT_SECONDS:
@@ -117,16 +118,38 @@ class Outbox:
         yield from ()
         return "stopped"
 
-    def _starts_after(self, start: Published) -> Pages:
+    def _begin(self, start: Published) -> Pages:
+        self._first = start.offset
         return Pages(self._cluster, self.topic, start.cursor, type="start")  # an end passes every filter
 
     def _disturbed(self) -> Error:
         return Error("stream_failed", f"the stream {self.topic} was deleted or has a second writer", 409)
 
+    def _fenced(self, conditional: Steps[Published]) -> Steps[Published]:
+        try:
+            return (yield from conditional)
+        except Error as error:
+            if error.code != "offset_mismatch":
+                raise
+        raise (yield from self._displaced())
+
+    def _displaced(self) -> Steps[Error]:
+        """Returns why the topic's last event is not this writer's."""
+        with suppress(Error):
+            if (yield from self._replaced()):
+                return restarted(self.topic)
+        return self._disturbed()
+
+    def _replaced(self) -> Steps[bool]:
+        yield from last_event(self._cluster, self.topic, known=lambda _: False)  # waits for a current replica
+        restart, _ = yield from last_restart(self._cluster, self.topic)
+        return restart is not None and restart.offset > self._first
+
     def _append(self, body: bytes | None, headers: dict[str, str], **query: str) -> Steps[Published]:
         self._last_request = time.monotonic()
         path = f"{self._path}?{urlencode({'id': f'{self._writer}.{self._offset + 1}'} | query)}"
-        stored = yield from self._cluster.send(Request("POST", path, body, headers), read_published)
+        request = Request("POST", path, body, headers | {"If-Match": f'"{self._offset}"'})
+        stored = yield from self._cluster.send(request, read_published)
         self._offset += 1
         return stored
 
@@ -143,16 +166,39 @@ class Outbox:
     def _end(self, outcome: str) -> Steps[Published]:
         """If it is refused, as without the permission end, an event of the type failed tells the readers."""
         try:
-            return (yield from _calls.end(self._cluster, self.topic, outcome))
+            ended = yield from self._end_unless_replaced(outcome)
         except Error as error:
             if not error.temporary:
                 with suppress(Error):
                     yield from _calls.publish(self._cluster, self.topic, "", "failed", None, None, {})
             raise
+        if isinstance(ended, Error):
+            raise ended
+        return ended
+
+    def _end_unless_replaced(self, outcome: str) -> Steps[Published | Error]:
+        """Raises if the end is refused, and returns any other error."""
+        try:
+            return (yield from self._conditional_end(outcome))
+        except Error as error:
+            if error.code != "offset_mismatch":
+                raise
+        try:
+            replaced = yield from self._replaced()
+        except Error:  # the text may be another attempt's
+            yield from _calls.end(self._cluster, self.topic, "failed")
+            return self._disturbed()
+        return restarted(self.topic) if replaced else (yield from _calls.end(self._cluster, self.topic, outcome))
+
+    def _conditional_end(self, outcome: str) -> Steps[Published]:
+        headers = {"Content-Type": "text/plain", "If-Match": f'"{self._offset}"'}
+        return self._cluster.send(
+            Request("POST", f"/v1/topics/{self.topic}/end", outcome.encode(), headers), read_ended
+        )
 
 
 class RestartingOutbox(Outbox):
-    """The outbox of one attempt at a stream. Each event after its restart requires the last offset to be its own."""
+    """The outbox of one attempt at a stream, which replaces the earlier ones and leaves the topic open if it fails."""
 
     _restart: Published
 
@@ -163,15 +209,13 @@ class RestartingOutbox(Outbox):
             if error.code != "topic_ended":
                 raise
         else:
-            return self._starts_after(self._restart)
+            return self._begin(self._restart)
         return self._outcome_of((yield from self._end_event()))
 
     def complete(self) -> Steps[Outcome]:
-        headers = {"Content-Type": "text/plain", "If-Match": f'"{self._offset}"'}
-        request = Request("POST", f"/v1/topics/{self.topic}/end", b"complete", headers)
-        ended = yield from self._fenced(self._cluster.send(request, read_ended))
+        ended = yield from self._fenced(self._conditional_end("complete"))
         if ended.duplicate:  # a repeated end succeeds whatever its condition
-            return (yield from self.outcome())
+            return (yield from self._own_outcome())
         return "complete"
 
     def fail(self) -> Steps[None]:
@@ -179,6 +223,11 @@ class RestartingOutbox(Outbox):
         yield from ()
 
     def outcome(self) -> Steps[Outcome]:
+        """Someone else's "complete" does not make this attempt's text whole."""
+        yield from self._own_outcome()
+        return "stopped"
+
+    def _own_outcome(self) -> Steps[Outcome]:
         """Only an end that directly follows this attempt's text is its outcome."""
         end = yield from self._end_event()
         if end and end.offset != self._offset + 1:
@@ -186,7 +235,7 @@ class RestartingOutbox(Outbox):
         return self._outcome_of(end)
 
     def _append(self, body: bytes | None, headers: dict[str, str], **query: str) -> Steps[Published]:
-        stored = yield from self._fenced(self._publish(body, headers | {"If-Match": f'"{self._offset}"'}, **query))
+        stored = yield from self._publish(body, headers | {"If-Match": f'"{self._offset}"'}, **query)
         if stored.epoch != self._restart.epoch:  # a new topic of this name has reached the same offset
             raise self._disturbed()
         return stored
@@ -198,19 +247,6 @@ class RestartingOutbox(Outbox):
         stored = yield from self._cluster.send(Request("POST", path, body, headers), read_published)
         self._offset = stored.offset
         return stored
-
-    def _fenced(self, conditional: Steps[Published]) -> Steps[Published]:
-        try:
-            return (yield from conditional)
-        except Error as error:
-            if error.code != "offset_mismatch":
-                raise
-        raise (yield from self._displaced())
-
-    def _displaced(self) -> Steps[Error]:
-        """Returns why the topic's last event is not this attempt's."""
-        restart, _ = yield from last_restart(self._cluster, self.topic)
-        return restarted(self.topic) if restart and restart.offset > self._restart.offset else self._disturbed()
 
     def _end_event(self) -> Steps[Event | None]:
         """Returns the end of a topic that is known to have ended, or None if it has expired or was deleted."""
@@ -227,11 +263,12 @@ class RestartingOutbox(Outbox):
 class Transcript:
     """What the events of a stream add to its text."""
 
-    def __init__(self, topic: str, offset: int = 0) -> None:
-        """offset is that of the restart after which the reader begins."""
+    def __init__(self, topic: str, offset: int = 0, first: Event | None = None) -> None:
+        """offset is that of the restart after which the reader begins, and first is then the topic's oldest event."""
         self._topic = topic
         self._offset = offset
-        self._numbered = False
+        self._stem = stem_of(first) if first else ""
+        self._numbered = offset == 1 and bool(self._stem)
         self._has_text = False
         self._pairs = codecs.getincrementaldecoder("utf-16-le")("replace")  # JavaScript may split one between chunks
         self.outcome: Outcome | None = None
@@ -243,11 +280,12 @@ class Transcript:
         self._offset += 1
         if isinstance(item, Gap) or item.offset != self._offset:
             raise self.gone()
-        if is_restart(item):
+        if item.offset == 1:
+            self._stem = stem_of(item)
+            self._numbered = bool(self._stem)
+        elif is_restart(item):
             self._begin_again()
             return ""
-        if item.offset == 1:
-            self._numbered = item.id.endswith(".1")
         if problem := self._problem(item):
             raise Error("stream_failed", f"the stream {self._topic} {problem}", 502)
         if item.end:
@@ -273,7 +311,8 @@ class Transcript:
             return "has failed in its writer; see the writer's log"
         if event.end:
             return None  # anyone may stop a stream, so its id has no number
-        if self._numbered and not event.id.endswith(f".{event.offset}"):
+        late = self._stem and event.id.startswith(self._stem)  # a replaced writer's chunk can follow the restart
+        if (self._numbered or late) and not event.id.endswith(f".{event.offset}"):
             return f"has lost a chunk or has a second writer: event {event.offset} has the id {event.id!r}"
         if event.offset == 1 and event.type != "start" and not self._numbered:
             return "has no start event; its topic may have been deleted while it was written"
@@ -286,6 +325,11 @@ class Transcript:
 
 def is_restart(item: Event | Gap) -> bool:
     return isinstance(item, Event) and item.type == "start" and item.data == RESTART and item.offset > 0
+
+
+def stem_of(event: Event) -> str:
+    """Returns what precedes the number in the id of a numbered stream's first event, and otherwise nothing."""
+    return event.id[:-1] if event.offset == 1 and event.id.endswith(".1") else ""
 
 
 def restarted(topic: str) -> Error:
@@ -317,6 +361,12 @@ def last_restart(cluster: Cluster, topic: str) -> Steps[tuple[Event | None, bool
             if is_restart(event):
                 return event, True
     return None, found
+
+
+def first_event(cluster: Cluster, topic: str) -> Steps[Event | None]:
+    """Returns the oldest event that the topic retains."""
+    request = Request("GET", f"/v1/topics/{topic}/events?after=earliest&limit=1")
+    return cluster.send(request, lambda page: read_event(page["events"][0]) if page["events"] else None)
 
 
 def last_event(

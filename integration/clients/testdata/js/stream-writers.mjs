@@ -1,7 +1,7 @@
 // Checks writers with restart: retries, fencing, stops and outcomes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assertLogged, client, stored, until } from "./fixture.mjs";
+import { assertLogged, client, logged, stored, until } from "./fixture.mjs";
 import { context, drain, follow, intercepted, newStream, restart, store } from "./stream-fixture.mjs";
 
 /** Starts an attempt whose source the test feeds. @param {string} id */
@@ -86,11 +86,36 @@ test("a plain writer never completes the attempt that replaced it", async () => 
   await plain.writing;
   assertLogged(/another attempt/);
   assert.deepEqual([plain.canceled, await context().hasExistingStream(noticed.id)], [true, true]);
+  assert.equal((await drain(plain.stream)).error, "stream_restarted");
+});
 
-  const unnoticed = newStream(), frozen = await deafAttempt(unnoticed, { restart: false });
-  await store(unnoticed.topic, [restart, { data: "half" }]);
-  frozen.out.close();
-  assert.deepEqual(await follow(unnoticed.topic).ended(), { text: "half", error: "stream_failed" });
+for (const [action, wake] of [["end", (out) => out.close()], ["failure", (out) => out.error(new Error("the model failed"))]]) {
+  test(`the ${action} of a frozen plain writer leaves its successor's topic open`, async () => {
+    const stream = newStream(), frozen = await deafAttempt(stream, { restart: false });
+    await store(stream.topic, [restart, { data: "half" }]);
+    wake(frozen.out);
+    await frozen.writing;
+    assert.deepEqual((await stored(stream.topic)).slice(1), ["old", "restart", "half"]);
+    assertLogged(...action === "failure" ? [/the model failed/] : [], /another attempt/);
+  });
+}
+
+test("a plain writer completes a topic that has another publisher's event", async () => {
+  const stream = newStream(), plain = await deafAttempt(stream, { restart: false });
+  await client.publish(stream.topic, "search", { type: "tool_call" });
+  plain.out.close();
+  await plain.writing;
+  assert.deepEqual((await stored(stream.topic)).slice(1), ["old", "search", "complete"]);
+});
+
+test("a plain writer that cannot look for a restart fails a topic that has one", async () => {
+  const stream = newStream(), blind = intercepted((to, init) => (init.method ? undefined : Response.json({ code: "forbidden", detail: "no" }, { status: 403 })));
+  const plain = await attempt(stream.id, { client: blind, restart: false });
+  await store(stream.topic, [restart, { data: "half" }]);
+  plain.out.close();
+  await plain.writing;
+  assert.equal((await stored(stream.topic)).at(-1), "failed");
+  logged.length = 0; // the refusals
 });
 
 test("a foreign event fails the attempt", async () => {
@@ -98,6 +123,17 @@ test("a foreign event fails the attempt", async () => {
   await client.publish(stream.topic, { name: "search" }, { type: "tool_call" });
   first.out.close();
   assert.equal((await outcome).error, "stream_failed");
+});
+
+test("a frozen writer does not complete a new topic in which it has stored a chunk", async () => {
+  const stream = newStream(), frozen = await deafAttempt(stream);
+  await client.request("/v1/topics/" + stream.topic, { method: "DELETE" });
+  await store(stream.topic, [restart, { data: "new" }]);
+  frozen.out.enqueue("late");
+  frozen.out.close();
+  await frozen.writing;
+  assert.equal(await context().hasExistingStream(stream.id), true);
+  assertLogged(/was deleted/);
 });
 
 test("a stop finishes an attempt, and an end with failed fails it", async () => {

@@ -6,7 +6,7 @@ from .. import _arguments
 from .._cluster import POLL_WAIT, Cluster
 from .._errors import Error, InvalidArgument
 from .._pages import Pages
-from .._streams import Outcome, Transcript, last_event, last_restart
+from .._streams import Outcome, Transcript, first_event, last_event, last_restart
 from .driver import Driver
 from .tasks import Errand, join, stop
 
@@ -83,8 +83,9 @@ class StreamReader:
     async def _find_beginning(self) -> None:
         restart, found = await self._driver.run(last_restart(self._cluster, self._topic))
         if restart:
+            first = restart if restart.offset == 1 else await self._driver.run(first_event(self._cluster, self._topic))
             self._pages = Pages(self._cluster, self._topic, restart.cursor)
-            self._transcript = Transcript(self._topic, restart.offset)
+            self._transcript = Transcript(self._topic, restart.offset, first)
         elif not found:  # its start may have expired, or the replica may lag
             last, ended = await self._driver.run(last_event(self._cluster, self._topic))
             if not last and not ended:

@@ -122,7 +122,8 @@ class StreamWriter:
             if not self._replaced:
                 await self._driver.run(self._outbox.fail())
         except Error as error:
-            log.warning("the stream %s could not be ended: %s", self._outbox.topic, error)
+            if error.code != "stream_restarted":
+                log.warning("the stream %s could not be ended: %s", self._outbox.topic, error)
         raise self._failure
 
     def _halt(self, failure: BaseException | None = None) -> None:

@@ -191,12 +191,11 @@ class Reading(AsyncCase):
         end = envelope(5, data="complete", end=True)
         older = {"has_older": True, "epoch": 7}
         backward = [events(end, before=5, **older), events(before=4, **older), events(RESTART, before=3, **older)]
-        reader = self.read(*backward, events(envelope(4, data="new"), end))
+        reader = self.read(*backward, events(START), events(envelope(4, data="new"), end))
         self.assertEqual(await text_of(reader), ("new", None))
         asked = [[seen.query.get(name) for name in ("before", "epoch", "after")] for seen in self.fake.seen]
-        self.assertEqual(
-            asked, [[["latest"], None, None], [["5"], ["7"], None], [["4"], ["7"], None], [None, None, ["C3"]]]
-        )
+        self.assertEqual(asked[:3], [[["latest"], None, None], [["5"], ["7"], None], [["4"], ["7"], None]])
+        self.assertEqual(asked[3:], [[None, None, ["earliest"]], [None, None, ["C3"]]])
 
     async def test_a_restart_discards_half_a_surrogate_pair(self):
         chunks = envelope(2, id="w.2", data="\ud83d"), RESTART, envelope(4, data="new"), envelope(5, end=True)

@@ -53,8 +53,8 @@ def delayed_request(meanwhile: Callable[[], Awaitable[object]]) -> Fault:
 
 
 class RestartCase(StreamCase):
-    def attempt(self, source: Source) -> Awaitable[str]:
-        return asyncio.wait_for(self.pushd.write_stream(self.topic, source, restart=True), PATIENCE)
+    def attempt(self, source: Source, restart: bool = True) -> Awaitable[str]:
+        return asyncio.wait_for(self.pushd.write_stream(self.topic, source, restart=restart), PATIENCE)
 
     async def begin(self, text: str) -> tuple[Source, Any]:
         """Returns the source and the task of an attempt that has stored text."""
@@ -135,6 +135,11 @@ class Writer(RestartCase):
         self.assertEqual((await writing, source.closed), ("stopped", True))
         self.assertEqual((await text_of(reader), reader.outcome), (("old", None), "stopped"))
 
+    async def test_an_attempt_that_someone_else_completes_is_stopped(self) -> None:
+        _, writing = await self.begin("half")
+        await self.pushd.end(self.topic, "complete")
+        self.assertEqual(await writing, "stopped")
+
     async def test_another_event_or_a_deletion_fails_only_the_attempt(self) -> None:
         for disturb in (
             lambda: self.pushd.publish(self.topic, {"name": "search"}, type="tool_call"),
@@ -159,7 +164,7 @@ class Writer(RestartCase):
 class Races(RestartCase):
     """Something happens during one request of a writer, which has no subscription to tell it."""
 
-    async def race(self, body: bytes, fault: Fault) -> str:
+    async def race(self, body: bytes, fault: Fault, restart: bool = True, last: Exception | None = None) -> str:
         """Returns the outcome or the error of an attempt that writes "old", in a new topic."""
         self.new_topic()
         faults, exchange = [fault], Node.exchange
@@ -173,7 +178,7 @@ class Races(RestartCase):
 
         Node.exchange = faulty
         try:
-            return await self.attempt(Source("old", None))
+            return await self.attempt(Source("old", last), restart)
         except pushd.Error as error:
             return error.code
         finally:
@@ -205,6 +210,27 @@ class Races(RestartCase):
                 with self.subTest(body=body, fault=fault.__name__, successor=successor.__name__):
                     result = await self.race(body, fault(successor))
                     self.assertEqual((result, await self.stored()), ("stream_restarted", kept + added))
+
+    async def test_a_replaced_plain_writer_stores_nothing_more(self) -> None:
+        for body, last, error, kept in (
+            (CHUNK, None, "stream_restarted", []),
+            (END, None, "stream_restarted", ["old"]),
+            (b"failed", pushd.Error("model_failed", "no"), "model_failed", ["old"]),
+        ):
+            with self.subTest(body=body):
+                result = await self.race(body, delayed_request(self.restart), restart=False, last=last)
+                self.assertEqual((result, await self.stored()), (error, ["", *kept, "restart"]))
+
+    async def test_a_plain_writer_ends_its_topic_after_another_event_or_a_lost_response(self) -> None:
+        foreign = delayed_request(lambda: self.pushd.publish(self.topic, "search", type="tool_call"))
+        for body, fault, want, end in (
+            (CHUNK, foreign, "stream_failed", "failed"),
+            (END, foreign, "complete", "complete"),
+            (CHUNK, lost_response(lambda: asyncio.sleep(0)), "complete", "complete"),
+            (END, lost_response(lambda: asyncio.sleep(0)), "complete", "complete"),
+        ):
+            result = await self.race(body, fault, restart=False)
+            self.assertEqual((result, (await self.stored())[-1]), (want, end), body)
 
     async def test_a_stop_wins_until_the_end_is_stored(self) -> None:
         for body, fault, events in (
@@ -294,7 +320,7 @@ class ReleasedReader(RestartCase):
                 await self.store(event)
             after_start = case["events"][1:]
             restarts = any(event.get("type") == "start" for event in after_start)
-            first_text = "" if after_start[0].get("type") == "start" else after_start[0]["data"]
+            first_text = "".join(event["data"] for event in case["events"][:2] if event.get("type") != "start")
             wanted[self.topic] = [first_text, "stream_failed"] if restarts else [case["text"], case["error"]]
         self.assertEqual(await self.read_topics(*wanted), list(wanted.values()))
 
