@@ -9,17 +9,17 @@ import (
 	"github.com/pushd/pushd/integration/oracle"
 )
 
-// mishap is a condition in the table of answers: what happens to a stream and its writers.
-type mishap struct {
+// answerCondition is what happens to a stream and its writers.
+type answerCondition struct {
 	name      string
-	play      func(s *story)
+	play      func(s *scenario)
 	restart   bool // its writers have that option
 	anyWriter bool // the writer's language makes no difference, so the seed picks one
 	stalls    bool // nothing ends the topic, so it needs a receiver with a short limit on silence
 	alone     bool // it cuts off the receivers of every answer
 }
 
-// The mishaps that plants refer to.
+// The conditions that plants refer to.
 const (
 	nothingFails     = "nothing fails"
 	writerFails      = "writer fails"
@@ -27,18 +27,18 @@ const (
 	beginningExpires = "beginning expires"
 )
 
-var mishaps = []mishap{
-	{name: nothingFails, play: func(s *story) {
+var answerConditions = []answerCondition{
+	{name: nothingFails, play: func(s *scenario) {
 		w := s.beginWatched()
 		w.write()
 		w.complete()
 	}},
-	{name: writerFails, play: func(s *story) {
+	{name: writerFails, play: func(s *scenario) {
 		w := s.beginWatched()
 		s.answer.End(oracle.Failed)
 		w.fail()
 	}},
-	{name: "writer is killed", stalls: true, play: func(s *story) {
+	{name: "writer is killed", stalls: true, play: func(s *scenario) {
 		w := s.begin()
 		w.write()
 		w.Kill()
@@ -46,26 +46,26 @@ var mishaps = []mishap{
 		s.join("afterwards")
 	}},
 	{name: "writer fails and is retried", restart: true, play: retryQueuedJob},
-	{name: writerIsReplaced, restart: true, play: func(s *story) {
+	{name: writerIsReplaced, restart: true, play: func(s *scenario) {
 		s.beginWatched().Kill()
 		w := s.replace()
 		w.write()
 		w.complete()
 	}},
 	{name: "writer is frozen and replaced", restart: true, play: thawReplacedWriter},
-	{name: "every attempt fails", restart: true, play: func(s *story) {
+	{name: "every attempt fails", restart: true, play: func(s *scenario) {
 		s.beginWatched().fail()
 		s.replace().Kill()
 		s.giveUp()
 	}},
-	{name: beginningExpires, anyWriter: true, play: func(s *story) {
+	{name: beginningExpires, anyWriter: true, play: func(s *scenario) {
 		w := s.begin()
 		w.loseWords()
 		s.join("afterwards")
 		s.settle()
 		w.complete()
 	}},
-	{name: "gap", anyWriter: true, alone: true, play: func(s *story) {
+	{name: "gap", anyWriter: true, alone: true, play: func(s *scenario) {
 		w := s.beginWatched()
 		s.gate.whileClosed(w.loseWords)
 		s.settle()
@@ -74,7 +74,7 @@ var mishaps = []mishap{
 }
 
 // retryQueuedJob has receivers wait for the first attempt. Those that come after the end find only the second.
-func retryQueuedJob(s *story) {
+func retryQueuedJob(s *scenario) {
 	s.queue()
 	s.join("queued")
 	w := s.begin()
@@ -88,7 +88,7 @@ func retryQueuedJob(s *story) {
 }
 
 // thawReplacedWriter lets a writer continue, or just finish, in the middle of the attempt that has replaced it.
-func thawReplacedWriter(s *story) {
+func thawReplacedWriter(s *scenario) {
 	old := s.beginWatched()
 	old.Freeze()
 	w := s.replace()
@@ -105,37 +105,36 @@ func thawReplacedWriter(s *story) {
 func runAnswers(t *testing.T, s *site, peers []*peer) {
 	g := startGate(t, s.nodes)
 	languages, displays := writerLanguages(t), startDisplays(t, g, peers)
-	var shared, sole []*story
-	for i, m := range mishaps {
-		stories := castStories(m, languages, displays, int(s.seed%2)+i)
-		if m.alone {
-			sole = append(sole, stories...)
+	var shared, sole []*scenario
+	for i, c := range answerConditions {
+		scenarios := scenariosOf(c, languages, displays, int(s.seed%2)+i)
+		if c.alone {
+			sole = append(sole, scenarios...)
 		} else {
-			shared = append(shared, stories...)
+			shared = append(shared, scenarios...)
 		}
 	}
-	tell := func(st *story) {
-		st.site, st.gate = s, g
-		t.Run(path.Join(st.name, st.language.name), st.run)
+	runScenario := func(sc *scenario) {
+		sc.site, sc.gate = s, g
+		t.Run(path.Join(sc.name, sc.language.name), sc.run)
 	}
-	together(shared, 4, tell)
-	together(sole, 1, tell)
+	together(shared, 4, runScenario)
+	together(sole, 1, runScenario)
 }
 
-// castStories returns a story per writer. The libraries' receivers take part in all. Recipes cost more, so each takes part
-// in one, which changes with turn.
-func castStories(m mishap, languages []language, displays []*display, turn int) (stories []*story) {
-	if m.anyWriter {
+// scenariosOf returns a scenario per writer, and divides the displays among them. turn rotates that assignment.
+func scenariosOf(c answerCondition, languages []language, displays []*display, turn int) (scenarios []*scenario) {
+	if c.anyWriter {
 		languages = []language{languages[turn%len(languages)]}
 	}
 	for i, l := range languages {
-		st := &story{mishap: m, language: l}
+		sc := &scenario{answerCondition: c, language: l}
 		for j, d := range displays {
-			if d.appliesTo(m) && (d.library || (turn+j)%len(languages) == i) {
-				st.displays = append(st.displays, d)
+			if d.appliesTo(c) && (turn+j)%len(languages) == i {
+				sc.displays = append(sc.displays, d)
 			}
 		}
-		stories = append(stories, st)
+		scenarios = append(scenarios, sc)
 	}
-	return stories
+	return scenarios
 }

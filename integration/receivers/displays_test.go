@@ -17,18 +17,18 @@ const shortSilenceMs = 1000
 type display struct {
 	name      string
 	format    *format
-	open      func(v *viewer)   // shows the viewer's story until that ends, and reports to the viewer
+	open      func(v *viewer)   // shows the viewer's scenario until that ends, and reports to the viewer
 	library   bool              // it is no recipe, so its limit on silence can be short
 	plainOnly bool              // it belongs to a recipe whose writer never restarts
 	openOnly  bool              // it leaves an answer that has ended to the application's database
-	plants    map[string]string // it has a bug; by mishap, a part of the error that the bug must cause
+	plants    map[string]string // it has a bug; by condition, a part of the error that the bug must cause
 }
 
-func (d *display) appliesTo(m mishap) bool {
+func (d *display) appliesTo(c answerCondition) bool {
 	if d.plants != nil {
-		return d.plants[m.name] != ""
+		return d.plants[c.name] != ""
 	}
-	return (d.library || !m.stalls) && !(d.plainOnly && m.restart)
+	return (d.library || !c.stalls) && !(d.plainOnly && c.restart)
 }
 
 var (
@@ -66,9 +66,10 @@ func startDisplays(t *testing.T, g *gate, peers []*peer) []*display {
 		libraryDisplay(named("asyncio"), "read_stream", "answer", ""),
 	}
 	for _, transport := range everyTransport {
-		displays = append(displays,
-			libraryDisplay(named("node"), "LiveStream", "LiveStream answer", transport),
-			libraryDisplay(named("chromium"), "useStream", "useStream answer", transport))
+		displays = append(displays, libraryDisplay(named("node"), "LiveStream", "LiveStream answer", transport))
+	}
+	for _, transport := range everyTransport {
+		displays = append(displays, libraryDisplay(named("chromium"), "useStream", "useStream answer", transport))
 	}
 	return append(displays, startRecipes(t, g, named("chromium"))...)
 }
@@ -77,19 +78,19 @@ func startDisplays(t *testing.T, g *gate, peers []*peer) []*display {
 func libraryDisplay(p *peer, name, receiver, transport string) *display {
 	return &display{name: path.Join(p.name, name, transport), format: plainText, library: true, open: func(v *viewer) {
 		order := cell.Cell{Receiver: receiver, Transport: transport}
-		if v.story.stalls {
+		if v.scenario.stalls {
 			order.SilenceMs = shortSilenceMs
 		}
 		p.show(v, order)
 	}}
 }
 
-// show runs the cell of a viewer until its story ends.
+// show runs the cell of a viewer until its scenario ends.
 func (p *peer) show(v *viewer, order cell.Cell) {
-	urls := v.story.gate.urls
-	first := v.story.random.IntN(len(urls))
+	urls := v.scenario.gate.urls
+	first := v.scenario.random.IntN(len(urls))
 	order.URLs, order.TokenURL, order.Topic = slices.Concat(urls[first:], urls[:first]), p.site.tokenURL(v.id), v.topic()
 	p.send(cell.Order{ID: v.id, Start: &order})
 	p.send(cell.Order{ID: v.id, Go: true})
-	v.story.t.Cleanup(func() { p.send(cell.Order{ID: v.id, Stop: true}) })
+	v.scenario.t.Cleanup(func() { p.send(cell.Order{ID: v.id, Stop: true}) })
 }

@@ -36,7 +36,7 @@ func (p page) openIn(chromium *peer) func(*viewer) {
 		forward := newForwarder(p.address)
 		forward.ModifyResponse = p.addObserver
 		front := httptest.NewServer(forward)
-		v.story.t.Cleanup(func() {
+		v.scenario.t.Cleanup(func() {
 			_ = front.Config.Close() // the browser may keep a connection after the frame has gone
 			front.Close()
 		})

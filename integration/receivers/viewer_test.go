@@ -21,27 +21,27 @@ const (
 	settled  = "it shows the outcome"
 )
 
-// viewer is a cell in the table of answers: one display that was opened at one moment of a story.
+// viewer is a cell in the table of answers: one display that was opened at one moment of a scenario.
 type viewer struct {
 	*display
-	story   *story
-	id      int
-	moment  string
-	changed chan struct{}
+	scenario *scenario
+	id       int
+	moment   string
+	changed  chan struct{}
 
 	mu   sync.Mutex // guards what follows
 	view oracle.View
 	err  error // the first
 }
 
-func startViewer(s *story, d *display, moment string) *viewer {
-	v := &viewer{display: d, story: s, id: int(s.site.lastID.Add(1)), moment: moment, changed: make(chan struct{}, 1)}
+func startViewer(s *scenario, d *display, moment string) *viewer {
+	v := &viewer{display: d, scenario: s, id: int(s.site.lastID.Add(1)), moment: moment, changed: make(chan struct{}, 1)}
 	s.site.cells.Store(v.id, v)
 	d.open(v)
 	return v
 }
 
-func (v *viewer) topic() string { return v.story.topics[v.format] }
+func (v *viewer) topic() string { return v.scenario.topics[v.format] }
 
 func (v *viewer) streamID() string { return strings.TrimPrefix(v.topic(), v.format.prefix+".") }
 
@@ -57,7 +57,7 @@ func (v *viewer) take(r cell.Report) {
 		v.err = fmt.Errorf("after %q: %s", v.view.Text, r.Error)
 	case r.View != nil:
 		v.view = oracle.View{Text: r.View.Text, Status: oracle.Status(r.View.Status), Code: r.View.Code}
-		v.err = v.story.answer.Shown(v.view)
+		v.err = v.scenario.answer.Shown(v.view)
 	}
 	select {
 	case v.changed <- struct{}{}:
@@ -67,8 +67,8 @@ func (v *viewer) take(r cell.Report) {
 
 // await waits until a check of the view passes, or the viewer has failed.
 func (v *viewer) await(what string, check func(oracle.View) error) {
-	patience := v.story.site.patience()
-	if v.plants[v.story.name] == what {
+	patience := v.scenario.site.patience()
+	if v.plants[v.scenario.name] == what {
 		patience = staleWait
 	}
 	for late := time.After(patience); ; {
@@ -83,7 +83,7 @@ func (v *viewer) await(what string, check func(oracle.View) error) {
 		case <-late:
 			v.take(cell.Report{Error: fmt.Sprintf("timed out waiting until %s: %v", what, err)})
 			if v.plants == nil {
-				v.story.site.failed.Store(true)
+				v.scenario.site.failed.Store(true)
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func (v *viewer) await(what string, check func(oracle.View) error) {
 func (v *viewer) verdict(t *testing.T) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	switch want := v.plants[v.story.name]; {
+	switch want := v.plants[v.scenario.name]; {
 	case want == "" && v.err != nil:
 		t.Error(v.err)
 	case want != "" && (v.err == nil || !strings.Contains(v.err.Error(), want)):

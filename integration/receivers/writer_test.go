@@ -51,22 +51,22 @@ type format struct {
 // writer is the process of one attempt.
 type writer struct {
 	*harness.Process
-	story   *story
-	attempt int
-	words   int // so far
-	source  io.WriteCloser
-	results bytes.Buffer
+	scenario *scenario
+	attempt  int
+	words    int // so far
+	source   io.WriteCloser
+	results  bytes.Buffer
 }
 
 // begin starts an attempt, and returns once it has claimed its topics.
-func (s *story) begin() *writer {
+func (s *scenario) begin() *writer {
 	j, before := job{URLs: urlsOf(s.site.nodes), Token: s.node().Token, Restart: s.restart}, map[string]uint64{}
 	for _, f := range s.formats {
 		j.Topics = append(j.Topics, s.topics[f])
 		before[s.topics[f]] = s.lastEvent(f).Offset
 	}
 	argument, _ := json.Marshal(j) // it has only plain values
-	w := &writer{story: s, attempt: s.answer.Begin()}
+	w := &writer{scenario: s, attempt: s.answer.Begin()}
 	w.Process = &harness.Process{T: s.t, Name: fmt.Sprint("writer ", w.attempt), Cmd: s.language.command(string(argument)), Stderr: &harness.TailBuffer{}}
 	w.Cmd.Stdout, w.Cmd.Stderr = &w.results, w.Stderr
 	w.source, _ = w.Cmd.StdinPipe() // Launch reports what fails
@@ -78,7 +78,7 @@ func (s *story) begin() *writer {
 }
 
 // lastEvent returns the zero value for a topic without events.
-func (s *story) lastEvent(f *format) (last wire.Envelope) {
+func (s *scenario) lastEvent(f *format) (last wire.Envelope) {
 	var page wire.Page
 	s.node().Wait("the last event", func() error { return s.node().GetJSON("/v1/topics/"+s.topics[f]+"/events?after=-1", &page) })
 	for _, event := range page.Events {
@@ -88,9 +88,9 @@ func (s *story) lastEvent(f *format) (last wire.Envelope) {
 }
 
 func (w *writer) awaitStored(what string, stored func(last wire.Envelope) bool) {
-	for _, f := range w.story.formats {
+	for _, f := range w.scenario.formats {
 		w.WaitUpTo(harness.SlowWithin, what, func() error {
-			last := w.story.lastEvent(f)
+			last := w.scenario.lastEvent(f)
 			if !stored(last) {
 				return fmt.Errorf("the last event is %+v", last)
 			}
@@ -102,7 +102,7 @@ func (w *writer) awaitStored(what string, stored func(last wire.Envelope) bool) 
 // yield gives each topic's source a chunk.
 func (w *writer) yield(chunk func(*format) string) {
 	var chunks []string
-	for _, f := range w.story.formats {
+	for _, f := range w.scenario.formats {
 		chunks = append(chunks, chunk(f))
 	}
 	_ = json.NewEncoder(w.source).Encode(chunks) // the next wait notices that the writer has gone
@@ -110,12 +110,12 @@ func (w *writer) yield(chunk func(*format) string) {
 
 // send has the source yield a few words, and returns a name that only the last one contains.
 func (w *writer) send() (name string) {
-	random := w.story.random
+	random := w.scenario.random
 	for range 2 + random.IntN(4) {
 		w.words++
 		name = fmt.Sprintf("try%dword%02d", w.attempt, w.words)
 		word := name + "é "
-		w.story.answer.Write(w.attempt, word)
+		w.scenario.answer.Write(w.attempt, word)
 		w.yield(func(f *format) string { return f.chunk(word) })
 		time.Sleep(time.Duration(random.IntN(30)) * time.Millisecond) // so that only some words are joined
 	}
@@ -130,7 +130,7 @@ func (w *writer) write() {
 
 // loseWords stores words, and has retention remove all but the last event. No receiver may be reading.
 func (w *writer) loseWords() {
-	s := w.story
+	s := w.scenario
 	s.answer.Cut()
 	w.write()
 	w.write()
@@ -142,9 +142,9 @@ func (w *writer) loseWords() {
 
 // complete exhausts the source.
 func (w *writer) complete() {
-	w.story.answer.End(oracle.Complete)
+	w.scenario.answer.End(oracle.Complete)
 	w.finishSource()
-	w.wantCompleted(len(w.story.formats))
+	w.wantCompleted(len(w.scenario.formats))
 }
 
 // fail makes the source fail, which the writer must report.
@@ -174,7 +174,7 @@ func (w *writer) wantCompleted(want int) {
 	}
 	results := "\n" + w.results.String()
 	completed, raised := strings.Count(results, "\ncomplete"), strings.Count(results, "\nraised ")
-	if completed != want || completed+raised != len(w.story.formats) {
-		w.T.Fatalf("%s: got the results %q, want %d of %d complete, and errors otherwise", w.Name, results, want, len(w.story.formats))
+	if completed != want || completed+raised != len(w.scenario.formats) {
+		w.T.Fatalf("%s: got the results %q, want %d of %d complete, and errors otherwise", w.Name, results, want, len(w.scenario.formats))
 	}
 }

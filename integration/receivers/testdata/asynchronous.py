@@ -7,8 +7,8 @@ import traceback
 from contextlib import suppress
 
 import aiohttp
-
 import pushd
+
 from worker_gaps import watch_gaps
 
 CONCURRENCY = 16

@@ -8,6 +8,7 @@ import traceback
 from urllib.request import ProxyHandler, build_opener
 
 import pushd
+
 from worker_gaps import watch_gaps
 
 CONCURRENCY = 16

@@ -14,9 +14,9 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// story is one answer under one mishap. Its writers store it in a topic per format, and every display shows it.
-type story struct {
-	mishap
+// scenario is one answer under one condition. Its writers store it in a topic per format, and every display shows it.
+type scenario struct {
+	answerCondition
 	site     *site
 	gate     *gate
 	language language
@@ -30,8 +30,8 @@ type story struct {
 	viewers []*viewer
 }
 
-// run plays the mishap. Afterwards the receivers that were there, and new ones, must arrive at the answer's outcome.
-func (s *story) run(t *testing.T) {
+// run plays the condition. Afterwards the receivers that were there, and new ones, must arrive at the answer's outcome.
+func (s *scenario) run(t *testing.T) {
 	s.t, s.random = t, s.site.random(t)
 	s.topics = map[*format]string{}
 	for _, d := range s.displays {
@@ -50,15 +50,15 @@ func (s *story) run(t *testing.T) {
 	}
 }
 
-// node returns a node whose failures are the story's.
-func (s *story) node() *harness.Process {
+// node returns a node whose failures are the scenario's.
+func (s *scenario) node() *harness.Process {
 	node := *s.site.nodes[0]
 	node.T = s.t
 	return &node
 }
 
 // join opens every display anew. One with a plant has only to fail once.
-func (s *story) join(moment string) {
+func (s *scenario) join(moment string) {
 	first := len(s.viewers) == 0
 	for _, d := range s.displays {
 		if (first || d.plants == nil) && (moment != reloaded || !d.openOnly) {
@@ -68,21 +68,21 @@ func (s *story) join(moment string) {
 }
 
 // catchUp waits until every receiver shows all that is written, so words must arrive before the end.
-func (s *story) catchUp() {
+func (s *scenario) catchUp() {
 	for _, v := range s.viewers {
 		v.await(caughtUp, s.answer.Current)
 	}
 }
 
 // settle waits until every receiver shows the outcome.
-func (s *story) settle() {
+func (s *scenario) settle() {
 	for _, v := range s.viewers {
 		v.await(settled, s.answer.Final)
 	}
 }
 
 // beginWatched starts the first attempt, and returns once receivers show its first words.
-func (s *story) beginWatched() *writer {
+func (s *scenario) beginWatched() *writer {
 	w := s.begin()
 	s.join("from the start")
 	w.write()
@@ -91,7 +91,7 @@ func (s *story) beginWatched() *writer {
 }
 
 // replace starts another attempt, and returns once receivers show its first words.
-func (s *story) replace() *writer {
+func (s *scenario) replace() *writer {
 	w := s.begin()
 	w.write()
 	s.catchUp()
@@ -99,7 +99,7 @@ func (s *story) replace() *writer {
 }
 
 // queue does what a backend does when it queues the job.
-func (s *story) queue() {
+func (s *scenario) queue() {
 	for _, f := range s.formats {
 		_, err := s.site.client.PublishEvent(s.t.Context(), client.Event{Topic: s.topics[f], Type: "start"}, client.PublishOptions{})
 		if err != nil {
@@ -109,7 +109,7 @@ func (s *story) queue() {
 }
 
 // giveUp does what the handler of a dead letter does.
-func (s *story) giveUp() {
+func (s *scenario) giveUp() {
 	s.answer.End(oracle.Failed)
 	for _, f := range s.formats {
 		end := client.Event{Topic: s.topics[f], ContentType: "text/plain", Data: []byte("failed")}
@@ -121,7 +121,7 @@ func (s *story) giveUp() {
 }
 
 // expireReplacedAttempts leaves only the last attempt of an answer that has ended.
-func (s *story) expireReplacedAttempts() {
+func (s *scenario) expireReplacedAttempts() {
 	for _, f := range s.formats {
 		var page wire.Page
 		s.node().Wait("the end", func() error {
