@@ -9,7 +9,8 @@ const (
 	maxQueuedBytes   = 64 << 20 // bytes that wait for the disk; with more, appending waits
 	maxWALSegments   = 16       // with more, the groups in the oldest segment are snapshotted or copied
 	lostFrames       = 1 << 32  // frame numbers skipped for frames that were lost at the end of the log
-	spareSegments    = 2        // emptied segments kept for reuse
+	spareSegments    = 16       // emptied segments kept for reuse, since evenly loaded groups free up to a whole log at once,
+	fewSpares        = 2        // and unless space is ample
 	copyForwardBytes = 1 << 20  // entries of a group in the oldest segment up to this size are copied; for more, a snapshot is taken
 	copiedPart       = 2        // in a crowded or shrinking log, the groups share this part of a segment for their copies,
 	sparsePart       = 4        // unless the entries that no snapshot covers fill at most this part of the log
@@ -19,6 +20,8 @@ const (
 	fillSyncBytes    = 512 << 10       // zeros of a new segment per sync; the sync of a frame queues behind them
 	markerIdle       = time.Second     // after this idle time, an empty frame proves that the last one was synced
 	stallAfter       = 2 * time.Second // a sync that takes longer counts as a hung disk
+
+	spareLook = time.Second // between checks that space is still ample
 
 	slowSync = 500 * time.Millisecond // a frame that takes longer counts toward [Stall.For],
 	maxStall = 12 * time.Second       // which grows no further, so that a disk is trusted soon after it recovers

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/pushd/pushd/raftstore/disk"
 )
@@ -115,12 +116,16 @@ func newSegmentPool(w *Log) *segmentPool {
 
 func (sp *segmentPool) run() {
 	defer close(sp.done)
-	for j := range sp.jobs {
+	for {
+		j, open := sp.nextJob()
+		if !open {
+			return
+		}
 		var err error
 		if j.free != nil {
 			err = sp.retire(j.free)
 		}
-		if err = errors.Join(err, sp.removeSpares()); err != nil {
+		if err = errors.Join(err, sp.removeSpares(), sp.yieldSpares()); err != nil {
 			sp.w.poison(fmt.Errorf("%w: %w", ErrDisk, err))
 		}
 		if j.prepare != 0 {
@@ -128,6 +133,38 @@ func (sp *segmentPool) run() {
 			sp.ready <- prepared{s, err}
 		}
 	}
+}
+
+// nextJob waits for a job. Spare files that depend on ample space are checked regularly, even if the log is idle.
+func (sp *segmentPool) nextJob() (j poolJob, open bool) {
+	var look <-chan time.Time
+	if len(sp.free) > fewSpares {
+		look = time.After(spareLook)
+	}
+	select {
+	case j, open = <-sp.jobs:
+		return j, open
+	case <-look:
+		return poolJob{}, true
+	}
+}
+
+// yieldSpares removes most spare files unless space is ample, so that they give way long before any event does.
+func (sp *segmentPool) yieldSpares() error {
+	free, least := sp.w.disk.Free()
+	if least == 0 || free >= 4*least+spareSegments*sp.w.segmentBytes {
+		return nil
+	}
+	for len(sp.free) > fewSpares {
+		s := sp.free[0]
+		sp.free = sp.free[1:]
+		_ = s.file.Close()
+		err := sp.w.fs.Remove(s.path)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // makeWithReserve makes a segment. If the disk is full, it removes the reserve file and tries again.
