@@ -102,6 +102,9 @@ type Options struct {
 	RaiseFloor func(context.Context, internode.Feature)
 	// DiskDelay returns how much longer than usual a list waits for this node, because its disk is slow; nil means 0.
 	DiskDelay func() time.Duration
+	// SegmentBytes is the size at which a segment file ends, from 4 KiB to 64 MiB; 0 means 64 MiB. The thresholds of
+	// compaction scale with it. It is for simulations: replicas do not compare the checksums of smaller segments.
+	SegmentBytes int64
 }
 
 // Broker serves the publishers and readers of one node.
@@ -228,6 +231,7 @@ func (b *Broker) ensureReplica(id uint16) *replica.Replica {
 		p = replica.New(replica.Options{
 			ID: id, Dir: filepath.Join(o.Dir, fmt.Sprintf("p%04d", id)), TailBytes: o.TailBytes, Catalog: b.catalog.Load,
 			Guarded: o.Catalog != nil, Has: o.has, Now: o.Now, Fatal: o.Fatal, Waker: b.hub.NewWaker(), Budget: b.budget,
+			SegmentBytes: o.SegmentBytes,
 		})
 		b.partitions[id] = p
 	}

@@ -53,6 +53,9 @@ func (p *Replica) Apply(index uint64, entry []byte) any {
 	}
 	result := p.applyCommand(&c)
 	p.erasure.applied(p, c.Kind, result)
+	if s := p.segments[len(p.segments)-1]; s.Size >= p.segmentBytes && !s.Full() {
+		s.End()
+	}
 	p.collectReached()
 	p.releaseHold()
 	p.mu.Unlock()
@@ -331,7 +334,7 @@ func (p *Replica) beginSegment() error {
 // flush writes the newest segment's bytes once there are enough of them. The tail may drop what is on file.
 func (p *Replica) flush() error {
 	if s := p.growing(); s != nil {
-		if len(s.Unwritten) >= flushBytes || s.Full() {
+		if int64(len(s.Unwritten)) >= p.scaled(flushBytes) || s.Full() {
 			if err := s.Flush(); err != nil {
 				return err
 			}

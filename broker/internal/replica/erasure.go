@@ -24,13 +24,16 @@ type eraser struct {
 
 	next, upTo uint64 // the positions that the pass has left to check; UpTo is 0 between passes
 	began      time.Time
+	requested  bool  // a deletion has scheduled the pass, not only a restart or a split
+	copied     int64 // bytes of the pass
 	restUntil  time.Time
+	saveUntil  time.Time // the end of the longer rest that applies while space is ample
 }
 
 // step checks one segment, and reports whether a pass is running.
 func (e *eraser) step(r *Reclaimer, now time.Time) (more bool, err error) {
 	p := r.partition
-	if e.upTo == 0 && !e.begin(p, now) {
+	if e.upTo == 0 && !e.begin(r, now) {
 		return false, nil
 	}
 	if s, final := e.nextSegment(p); s != nil {
@@ -39,7 +42,8 @@ func (e *eraser) step(r *Reclaimer, now time.Time) (more bool, err error) {
 			return true, nil
 		}
 		p.recountShared(s)
-		if err = r.rewrite(now, s); err != nil || p.holdsDeleted(s) { // the others need not wait for this one
+		err = e.rewrite(r, now, s)
+		if err != nil || p.holdsDeleted(s) { // the others need not wait for this one
 			p.mu.Lock()
 			p.erasure.repeat()
 			p.mu.Unlock()
@@ -54,11 +58,27 @@ func (e *eraser) step(r *Reclaimer, now time.Time) (more bool, err error) {
 	p.erasure.dividing = false
 	p.mu.Unlock()
 	e.upTo, e.restUntil = 0, now.Add(min(eraseRest*now.Sub(e.began), maxEraseRest))
+	if e.requested {
+		e.saveUntil = now.Add(r.restFor(e.copied))
+	}
 	return false, p.removeStrays()
 }
 
+// rewrite compacts a segment, and counts the bytes that were copied.
+func (e *eraser) rewrite(r *Reclaimer, now time.Time, s *segment.Segment) error {
+	err := r.rewrite(now, s)
+	if err == nil {
+		r.partition.mu.RLock()
+		e.copied += s.LiveBytes
+		r.partition.mu.RUnlock()
+	}
+	return err
+}
+
 // begin starts a pass if one is due.
-func (e *eraser) begin(p *Replica, now time.Time) bool {
+func (e *eraser) begin(r *Reclaimer, now time.Time) bool {
+	p := r.partition
+	resting := now.Before(e.restUntil) || now.Before(e.saveUntil) && r.isAmple()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	schedule := &p.erasure
@@ -74,11 +94,12 @@ func (e *eraser) begin(p *Replica, now time.Time) bool {
 		schedule.shared, schedule.ready = false, max(schedule.ready, p.lineage.Load().shared)
 		schedule.dividing = schedule.ready > 0
 	}
-	if schedule.ready == 0 || now.Before(e.restUntil) && !schedule.dividing { // spreading waits for that pass
+	if schedule.ready == 0 || resting && !schedule.dividing { // spreading waits for that pass
 		return false
 	}
 	e.next, e.upTo, e.began = 1, schedule.ready, now
-	schedule.ready = 0
+	e.requested, e.copied = schedule.requested, 0
+	schedule.ready, schedule.requested = 0, false
 	return true
 }
 

@@ -19,7 +19,8 @@ type erasureSchedule struct {
 	ready   uint64 // deletions up to this position are ready for a pass; 0: none
 	shared  bool   // segments may have records of topics that a split has moved
 
-	dividing bool // the pass that removes those records is ready or running
+	dividing  bool // the pass that removes those records is ready or running
+	requested bool // a deletion in the log is among the reasons for the pass that is ready
 }
 
 // applied is called after each log entry. The active segment ends by log time, so that replicas under load end it at
@@ -37,7 +38,10 @@ func (e *erasureSchedule) applied(p *Replica, kind command.Kind, result any) {
 }
 
 // makeReady hands the waiting deletions to the next pass. A partition with only pending events is still at position 0.
-func (e *erasureSchedule) makeReady(position uint64) { e.due, e.ready = 0, max(1, position) }
+func (e *erasureSchedule) makeReady(position uint64) {
+	e.requested = e.requested || e.due != math.MaxInt64
+	e.due, e.ready = 0, max(1, position)
+}
 
 // restored schedules a pass if the restored state shows that a topic may have been deleted: whether it was erased is
 // not known.

@@ -9,6 +9,9 @@ const (
 	tailKeep         = 30 * time.Second // after which an event leaves the memory
 	maxFileNameBytes = 255              // of a segment in a snapshot
 
+	defaultSegmentBytes = 64 << 20 // at which package segment calls a segment full
+	minSegmentBytes     = 4 << 10
+
 	maxMisses = 4096 // pages that one step loads before it waits for the others under the lock
 
 	maxLostWithQuorum = 1024 // topics for which one webhook gets a gap at once

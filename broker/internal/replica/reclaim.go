@@ -14,15 +14,22 @@ import (
 	"github.com/pushd/pushd/broker/segment"
 )
 
+// Sizes for segments of [defaultSegmentBytes]. [Replica.scaled] adapts them to others.
 const (
-	compactMargin = 2 << 20         // free bytes that a compaction leaves
-	leastGarbage  = 4 << 20         // that is worth an early compaction, unless the disk is full
-	ampleSpace    = 1 << 30         // with this much above the disk's minimum, replaced files may wait for
-	replacedKeep  = 5 * time.Second // this long, so that several share one snapshot
-	pressureKeep  = 5 * time.Second // for which a disk still counts as tight, so that reclaiming runs to its end
-	reclaimRetry  = time.Second     // after an error, and between two rewrites of the active segment
-	mergeAbove    = 8               // segments of a partition, above which small ones are merged
-	mergedBytes   = 32 << 20        // of a merged segment, at most
+	compactMargin = defaultSegmentBytes / 32    // free bytes that a compaction leaves
+	leastGarbage  = defaultSegmentBytes / 16    // that is worth an early compaction,
+	lastGarbage   = defaultSegmentBytes / 256   // and on a full disk
+	idleGarbage   = defaultSegmentBytes * 9 / 8 // that stays while space is ample: more than a segment, which may yet expire as a whole
+	mergedBytes   = defaultSegmentBytes / 2     // of a merged segment, at most
+	ampleSpace    = defaultSegmentBytes * 16    // above twice the disk's minimum
+	restRate      = defaultSegmentBytes / 256   // bytes of housekeeping that earn a second of rest
+)
+
+const (
+	replacedKeep = 5 * time.Second // for which replaced files wait, so that several share one snapshot
+	pressureKeep = 5 * time.Second // for which a disk still counts as tight, so that reclaiming runs to its end
+	reclaimRetry = time.Second     // after an error, and between two rewrites of the active segment
+	mergeAbove   = 8               // segments of a partition, above which small ones are merged
 
 	removeRest         = 3 // times the duration of a file's removal
 	maxRemoveRest      = 250 * time.Millisecond
@@ -116,6 +123,17 @@ func (r *Reclaimer) space() (free, minimum int64) {
 	return free, minimum
 }
 
+// isAmple reports whether the disk has so much room that garbage may stay in order to save writes.
+func (r *Reclaimer) isAmple() bool {
+	free, minimum := r.space()
+	return free > max(4*minimum, 2*minimum+r.partition.scaled(ampleSpace))
+}
+
+// restFor returns how long work that writes so many bytes waits while space is ample.
+func (r *Reclaimer) restFor(bytes int64) time.Duration {
+	return min(time.Duration(bytes/r.partition.scaled(restRate))*time.Second, maxEraseRest)
+}
+
 // largestSegment returns the size up to which a segment's copy will fit once backlogs have made the disk short. It is below
 // that of a full segment only on a small disk.
 func (r *Reclaimer) largestSegment() int64 {
@@ -123,14 +141,14 @@ func (r *Reclaimer) largestSegment() int64 {
 		return math.MaxInt64
 	}
 	free, minimum := r.space()
-	return max(minimum/4, free/16, compactMargin)
+	return max(minimum/4, free/16, r.partition.scaled(compactMargin))
 }
 
 // endLarge ends the active segment at [Reclaimer.largestSegment].
 func (r *Reclaimer) endLarge() error {
 	p, largest := r.partition, r.largestSegment()
 	active := p.growing()
-	if active == nil || largest >= 2*mergedBytes {
+	if active == nil || largest >= p.segmentBytes {
 		return nil
 	}
 	p.mu.Lock()
@@ -151,11 +169,12 @@ func (r *Reclaimer) compactOne(now time.Time) (done bool, err error) {
 	if free < 2*minimum {
 		r.tightAt = now
 	}
-	part, least := int64(8), min(leastGarbage, r.largestSegment()/8)
+	part, least := int64(8), min(r.partition.scaled(leastGarbage), r.largestSegment()/8)
 	if now.Sub(r.tightAt) >= pressureKeep {
 		early := free < 4*minimum && r.partition.Policies().Trims() // garbage gives way before any backlog does
+		due := r.garbage() > r.partition.scaled(idleGarbage) || !r.isAmple()
 		list := r.cheapest(func(s *segment.Segment) bool {
-			return s.Wasteful(compactBelow) || early && s.Sealed() && s.Size-s.LiveBytes >= max(s.Size/4, least)
+			return due && s.Wasteful(compactBelow) || early && s.Sealed() && s.Size-s.LiveBytes >= max(s.Size/4, least)
 		})
 		if list == nil {
 			list = r.smallNeighbours()
@@ -166,7 +185,7 @@ func (r *Reclaimer) compactOne(now time.Time) (done bool, err error) {
 		return true, r.rewrite(now, list...)
 	}
 	if r.log.Writable() != nil {
-		part, least = 64, 256<<10
+		part, least = 64, r.partition.scaled(lastGarbage)
 	}
 	list := r.cheapest(func(s *segment.Segment) bool {
 		return s.Wasteful(compactBelow) || s.Size-s.LiveBytes >= max(s.Size/part, least) && (s.Sealed() || now.Sub(r.endedAt) >= reclaimRetry)
@@ -178,6 +197,18 @@ func (r *Reclaimer) compactOne(now time.Time) (done bool, err error) {
 	err = r.rewrite(now, list...)
 	r.tightAt = time.Now()
 	return true, err
+}
+
+// garbage returns the bytes that compacting all wasteful segments would free.
+func (r *Reclaimer) garbage() (bytes int64) {
+	r.partition.mu.RLock()
+	defer r.partition.mu.RUnlock()
+	for _, s := range r.partition.segments {
+		if s.Wasteful(compactBelow) && !s.Damaged.Load() {
+			bytes += s.Size - s.LiveBytes
+		}
+	}
+	return bytes
 }
 
 // cheapest returns, of the segments that are worth compacting, the one with the least to copy; nil if there is none.
@@ -196,7 +227,7 @@ func (r *Reclaimer) cheapest(worth func(*segment.Segment) bool) (list []*segment
 // their number would grow with time. A segment absorbs only a successor of at least half its size, so an event is
 // copied a logarithmic number of times.
 func (r *Reclaimer) smallNeighbours() []*segment.Segment {
-	largest := min(mergedBytes, r.largestSegment())
+	largest := min(r.partition.scaled(mergedBytes), r.largestSegment())
 	r.partition.mu.RLock()
 	defer r.partition.mu.RUnlock()
 	all := r.partition.segments
@@ -213,7 +244,7 @@ func (r *Reclaimer) smallNeighbours() []*segment.Segment {
 // rewrite replaces adjacent segments by one that has only their retained records.
 func (r *Reclaimer) rewrite(now time.Time, list ...*segment.Segment) error {
 	p, last := r.partition, list[len(list)-1]
-	live, needed := 0, int64(compactMargin)
+	live, needed := 0, p.scaled(compactMargin)
 	p.mu.Lock()
 	active := p.hasSegment(last) && last == p.segments[len(p.segments)-1]
 	if active {
@@ -253,11 +284,23 @@ func (r *Reclaimer) dropReplaced(now time.Time) error {
 	if r.replacedSince.IsZero() {
 		r.replacedSince = now
 	}
-	if free, minimum := r.space(); free > 2*minimum+ampleSpace && now.Sub(r.replacedSince) < replacedKeep {
+	if now.Sub(r.replacedSince) < r.replacedWait() {
 		return nil
 	}
 	r.replacedSince = time.Time{}
 	return r.snapshot()
+}
+
+// replacedWait returns how long replaced files may wait for a snapshot that the log takes anyway. An erasure replaces
+// files too quickly for a long wait.
+func (r *Reclaimer) replacedWait() time.Duration {
+	if r.eraser.upTo == 0 && r.isAmple() {
+		return max(replacedKeep, r.restFor(r.partition.stateBytes.Load()))
+	}
+	if free, minimum := r.space(); free > 2*minimum+r.partition.scaled(ampleSpace) {
+		return replacedKeep
+	}
+	return 0
 }
 
 func (r *Reclaimer) snapshot() error {

@@ -29,6 +29,8 @@ type Options struct {
 	Fatal   func(error)                  // is called when a segment cannot be written; nil panics
 	Waker   Waker                        // nil wakes nobody
 	Budget  *Budget                      // shared by the replicas of a node; nil means one of its own
+
+	SegmentBytes int64 // at which a segment ends, from 4 KiB to 64 MiB; 0 means 64 MiB
 }
 
 // Replica is one partition on this node: the state machine that applies the entries of a log. Apply, Snapshot and
@@ -48,6 +50,9 @@ type Replica struct {
 	policies  *replicaPolicies
 	lineage   atomic.Pointer[lineage] // never nil; changes under mu
 	hold      atomic.Pointer[hold]    // nil unless the replica is ahead of its log; changes under mu
+
+	segmentBytes int64
+	stateBytes   atomic.Int64 // of the last snapshot that was written or restored
 
 	// files is held while files are removed, written or renamed, so that housekeeping does not touch the files of an
 	// incoming snapshot. It is taken before mu.
@@ -121,6 +126,7 @@ func New(o Options) *Replica {
 		id: o.ID, dir: o.Dir, tailBytes: cmp.Or(o.TailBytes, DefaultTailBytes), catalog: o.Catalog, fatal: o.Fatal, now: o.Now,
 		waker: o.Waker, budget: o.Budget, has: o.Has, replicatedState: newReplicatedState(), watched: newWatchedTopics(),
 	}
+	p.segmentBytes = min(max(cmp.Or(o.SegmentBytes, defaultSegmentBytes), minSegmentBytes), defaultSegmentBytes)
 	p.policies = newReplicaPolicies(p)
 	p.policies.guarded = o.Guarded
 	p.lineage.Store(new(lineage))
@@ -179,6 +185,9 @@ func (p *Replica) Remove() error {
 	p.Close()
 	return os.RemoveAll(p.dir)
 }
+
+// scaled converts a size that suits the default segments to one that suits this replica's.
+func (p *Replica) scaled(bytes int64) int64 { return bytes * p.segmentBytes / defaultSegmentBytes }
 
 // growing returns the newest segment, nil if there is none.
 func (p *Replica) growing() *segment.Segment {

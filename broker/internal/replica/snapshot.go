@@ -103,7 +103,21 @@ func (s *Snapshot) Persist(w io.Writer) error {
 			return err
 		}
 	}
-	return s.writeState(w)
+	counted := &countingWriter{to: w}
+	err := s.writeState(counted)
+	s.partition.stateBytes.Store(counted.bytes)
+	return err
+}
+
+type countingWriter struct {
+	to    io.Writer
+	bytes int64
+}
+
+func (w *countingWriter) Write(b []byte) (int, error) {
+	n, err := w.to.Write(b)
+	w.bytes += int64(n)
+	return n, err
 }
 
 // Committed is called when the snapshot has replaced the last one. It removes the files that only the last one named.

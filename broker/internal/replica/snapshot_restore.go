@@ -58,6 +58,7 @@ func (p *Replica) Restore(state io.Reader, dir string) error {
 	next.storedModulus = next.Shard().Modulus
 	next.becomeChild()
 	p.replaceState(next)
+	p.stateBytes.Store(int64(len(b)))
 	return nil
 }
 

@@ -30,6 +30,8 @@ type network struct {
 	endpoints http.RoundTripper        // of webhooks
 	store     func(*raftstore.Options) // changes how the log is stored
 
+	segmentBytes int64 // of the partitions' files; 0 means the default
+
 	wall func() time.Time // nil: time.Now
 }
 

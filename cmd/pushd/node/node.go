@@ -218,6 +218,8 @@ func (n *Node) openStore() error {
 		Provisional: func() bool { return n.clock.State() != clock.Known },
 		DiskDelay:   n.control.DiskDelay,
 		RewriteRate: n.cfg.TransferMiB << 20 / 2, // each byte is read and written
+
+		SegmentBytes: n.cfg.network.segmentBytes,
 	})
 	options := raftstore.Options{
 		Dir: n.dir.Path, NodeID: n.dir.NodeID, Log: n.log, Synced: n.telemetry.Sync, MinFree: int64(n.cfg.MinFreeMiB) << 20, SnapshotBytes: n.cfg.SnapshotBytes, TransferRate: int64(n.cfg.TransferMiB) << 20,
