@@ -12,6 +12,7 @@ const (
 	spareSegments    = 16       // emptied segments kept for reuse, since evenly loaded groups free up to a whole log at once,
 	fewSpares        = 2        // and unless space is ample
 	copyForwardBytes = 1 << 20  // entries of a group in the oldest segment up to this size are copied; for more, a snapshot is taken
+	trailingPerCopy  = 8        // nor is more copied than this part of [Options.TrailingBytes]
 	copiedPart       = 2        // in a crowded or shrinking log, the groups share this part of a segment for their copies,
 	sparsePart       = 4        // unless the entries that no snapshot covers fill at most this part of the log
 	tailBytes        = 4 << 20  // newest entries of a group that are kept in memory

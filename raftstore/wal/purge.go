@@ -143,7 +143,8 @@ func (sp *segmentPool) discardBelow(number uint64) {
 
 // removeSpares removes the freed files that are too many or must not be recycled.
 func (sp *segmentPool) removeSpares() error {
-	for len(sp.free) > spareSegments || len(sp.free) > 0 && sp.free[0].number < sp.reuseFrom.Load() {
+	limit := sp.spareLimit()
+	for len(sp.free) > limit || len(sp.free) > 0 && sp.free[0].number < sp.reuseFrom.Load() {
 		s := sp.free[0]
 		sp.free = sp.free[1:]
 		_ = s.file.Close()

@@ -35,7 +35,7 @@ func (l *GroupLog) release(oldest *segment, shrinking bool) (needSnapshot bool) 
 // worthCopying reports whether a group should copy so many bytes out of one segment, rather than take a snapshot. In a
 // crowded or shrinking log, the copies must take less space than they free, or the log would rewrite itself without end.
 func (w *Log) worthCopying(size int64, shrinking bool) bool {
-	if size > copyForwardBytes {
+	if size > w.copyLimit() {
 		return false
 	}
 	w.mu.Lock()
@@ -46,6 +46,15 @@ func (w *Log) worthCopying(size int64, shrinking bool) bool {
 	}
 	withinShare := size*groups <= w.segmentBytes/copiedPart
 	return withinShare || w.uncovered() <= segments*w.segmentBytes/sparsePart
+}
+
+// copyLimit returns the bytes that a group copies out of one segment, at most. Where snapshots are more frequent than by
+// default, it shrinks with them.
+func (w *Log) copyLimit() int64 {
+	if w.trailing == 0 {
+		return copyForwardBytes
+	}
+	return min(copyForwardBytes, w.trailing/trailingPerCopy)
 }
 
 // room returns the bytes that copies may add to the log: those left in its files and in the segments that fit on the

@@ -125,7 +125,7 @@ func (sp *segmentPool) run() {
 		if j.free != nil {
 			err = sp.retire(j.free)
 		}
-		if err = errors.Join(err, sp.removeSpares(), sp.yieldSpares()); err != nil {
+		if err = errors.Join(err, sp.removeSpares()); err != nil {
 			sp.w.poison(fmt.Errorf("%w: %w", ErrDisk, err))
 		}
 		if j.prepare != 0 {
@@ -149,22 +149,13 @@ func (sp *segmentPool) nextJob() (j poolJob, open bool) {
 	}
 }
 
-// yieldSpares removes most spare files unless space is ample, so that they give way long before any event does.
-func (sp *segmentPool) yieldSpares() error {
+// spareLimit returns how many freed files may be kept. Most of them give way long before any event does.
+func (sp *segmentPool) spareLimit() int {
 	free, least := sp.w.disk.Free()
 	if least == 0 || free >= 4*least+spareSegments*sp.w.segmentBytes {
-		return nil
+		return spareSegments
 	}
-	for len(sp.free) > fewSpares {
-		s := sp.free[0]
-		sp.free = sp.free[1:]
-		_ = s.file.Close()
-		err := sp.w.fs.Remove(s.path)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return fewSpares
 }
 
 // makeWithReserve makes a segment. If the disk is full, it removes the reserve file and tries again.
