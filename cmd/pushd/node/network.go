@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/raftstore"
@@ -29,8 +30,7 @@ type network struct {
 
 	endpoints http.RoundTripper        // of webhooks
 	store     func(*raftstore.Options) // changes how the log is stored
-
-	segmentBytes int64 // of the partitions' files; 0 means the default
+	broker    func(*broker.Options)    // changes how the partitions are stored
 
 	wall func() time.Time // nil: time.Now
 }

@@ -212,15 +212,17 @@ func (n *Node) openStore() error {
 		NodeName: n.cfg.NodeName, Zone: n.cfg.Zone, Role: n.cfg.Role, Partitions: n.cfg.Partitions, Replicas: n.cfg.Replicas, Joins: !n.founds(),
 	})
 	n.catalog = n.control.Catalog()
-	n.broker = broker.New(broker.Options{
+	brokerOptions := broker.Options{
 		Self: n.dir.NodeID, Dir: n.dir.File("part"), Peers: reportedPositions{n.newBrokerPeers(), n.control}, Log: n.log, Damaged: n.control.PartitionDamaged, Answered: n.telemetry.Publish, Fatal: n.control.SegmentFailed, Now: n.clock.Now,
 		Catalog: n.catalog, Protocol: n.control.Spoken, RaiseFloor: n.control.RaiseFloor, CommitInterval: n.cfg.CommitInterval,
 		Provisional: func() bool { return n.clock.State() != clock.Known },
 		DiskDelay:   n.control.DiskDelay,
 		RewriteRate: n.cfg.TransferMiB << 20 / 2, // each byte is read and written
-
-		SegmentBytes: n.cfg.network.segmentBytes,
-	})
+	}
+	if n.cfg.network.broker != nil {
+		n.cfg.network.broker(&brokerOptions)
+	}
+	n.broker = broker.New(brokerOptions)
 	options := raftstore.Options{
 		Dir: n.dir.Path, NodeID: n.dir.NodeID, Log: n.log, Synced: n.telemetry.Sync, MinFree: int64(n.cfg.MinFreeMiB) << 20, SnapshotBytes: n.cfg.SnapshotBytes, TransferRate: int64(n.cfg.TransferMiB) << 20,
 		Listener: n.link.Listen(peer.KindRaft),
