@@ -14,6 +14,11 @@
 //
 //	make fleet PUSHD_SOCKETS=100000
 //
+// To measure the bytes that reach the disk once the files have turned over, on one node and on a cluster with faults:
+//
+//	make writes
+//	make writes ONLY=deletions
+//
 // To measure what a reconnect storm or bulk work does to other users, beside PUSHD_BASELINE if it is set:
 //
 //	make overload

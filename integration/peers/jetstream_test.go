@@ -24,7 +24,7 @@ const jetStreamVariable = "PUSHD_PEERS_JETSTREAM"
 // jetStreamNode is what one server of the cluster is told.
 type jetStreamNode struct {
 	Name, Dir       string
-	Client, Cluster string // addresses
+	Client, Cluster string // addresses; a single server has no Cluster
 	Routes          []string
 	Advertise       string // where the others reach Cluster; "" means directly
 	SyncAlways      bool
@@ -60,6 +60,9 @@ func (n jetStreamNode) options() *natsserver.Options {
 		o.JetStream = false
 		host, port := hostPort(n.WebSockets)
 		acceptWebSockets(o, host, port)
+	}
+	if n.Cluster == "" {
+		return o
 	}
 	o.Cluster.Name, o.Cluster.Advertise = "peers", n.Advertise
 	o.Cluster.Host, o.Cluster.Port = hostPort(n.Cluster)

@@ -1,0 +1,133 @@
+package peers
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+const (
+	writesSection = "writes"
+
+	writesWarm    = 2 * time.Minute // after which every file has turned over
+	writesSpan    = 3 * time.Minute
+	deletionsSpan = 10 * time.Minute
+	storedEvents  = 125_000
+)
+
+// BenchmarkWrites measures the bytes that reach the disk of one server, in two consecutive periods. All servers run
+// at once, each on a disk of its own.
+func BenchmarkWrites(b *testing.B) {
+	for _, l := range []writeLoad{largeEvents, topicPerUser, topicPerAnswer} {
+		b.Run(l.name, l.measureWrites)
+	}
+	b.Run(storedAccounts.name, measureDeletions)
+	b.Run(agingSection, measureAging)
+}
+
+// background runs work that lasts until it is told to stop.
+type background struct {
+	b       *testing.B
+	stopped atomic.Bool
+	running sync.WaitGroup
+}
+
+func (w *background) start(work func(stop func() bool) error) {
+	w.running.Go(func() {
+		err := work(w.stopped.Load)
+		if err != nil {
+			w.b.Error(err)
+		}
+	})
+}
+
+func (w *background) stop() {
+	w.stopped.Store(true)
+	w.running.Wait()
+}
+
+// pause waits for a duration that PUSHD_PERCENT scales, and returns that.
+func pause(b *testing.B, d time.Duration) time.Duration {
+	d = time.Duration(scaled(b, int(d)))
+	<-time.After(d)
+	return d
+}
+
+func (l writeLoad) measureWrites(b *testing.B) {
+	servers, loads := startMetered(b, l.kept), background{b: b}
+	defer loads.stop()
+	stored := make([]atomic.Int64, len(servers))
+	for i, s := range servers {
+		loads.start(func(stop func() bool) error { return l.run(b.Context(), s, &stored[i], stop) })
+	}
+	pause(b, writesWarm)
+	writeRates(b, "per byte of payload: "+l.title, servers, writesSpan, func(server int) float64 {
+		return float64(stored[server].Load()) * float64(l.size)
+	})
+}
+
+func measureDeletions(b *testing.B) {
+	l := storedAccounts
+	servers, loads := startMetered(b, l.kept), background{b: b}
+	defer loads.stop()
+	total := int64(scaled(b, storedEvents))
+	for _, s := range servers {
+		var stored atomic.Int64
+		must(b, l.run(b.Context(), s, &stored, func() bool { return stored.Load() >= total }))
+	}
+	for _, s := range servers {
+		loads.start(func(stop func() bool) error { return deleteAccounts(b.Context(), s, stop) })
+	}
+	began := time.Now()
+	writeRates(b, "MiB a minute: "+l.title, servers, deletionsSpan, func(int) float64 {
+		return time.Since(began).Minutes() * (1 << 20)
+	})
+}
+
+// writeRates divides the bytes that each server writes in two periods by the growth of its divisor, and stores the row.
+func writeRates(b *testing.B, title string, servers []meteredServer, span time.Duration, divisor func(server int) float64) {
+	type reading struct{ written, divisor float64 }
+	read := func() (all []reading) {
+		for i, s := range servers {
+			all = append(all, reading{float64(s.disk.Written()), divisor(i)})
+		}
+		return all
+	}
+	first := read()
+	pause(b, span)
+	middle := read()
+	pause(b, span)
+	last := read()
+	row := []string{title}
+	for i, s := range servers {
+		rate := func(from, to []reading) float64 {
+			return (to[i].written - from[i].written) / (to[i].divisor - from[i].divisor)
+		}
+		fmt.Printf("%s, %s: %.2f, then %.2f; in all %.2f, with a divisor of %.0f; %d MiB on disk\n",
+			s.name, title, rate(first, middle), rate(middle, last), rate(first, last), last[i].divisor-first[i].divisor, s.disk.Used()>>20)
+		switch s.name {
+		case pushdName:
+			row = append(row, figure(rate(first, last)), figure(rate(first, middle))+"; "+figure(rate(middle, last)))
+		case jetStreamDefault:
+			row = append(row, figure(rate(first, last)))
+		}
+	}
+	if !b.Failed() {
+		writeRow(b, writesSection, row)
+	}
+}
+
+// writeRow replaces the row of a table that has the same first cell, or adds it.
+func writeRow(b *testing.B, section string, row []string) {
+	b.Helper()
+	rows := rowsOf(b, fileOf(b, section), section)
+	if i := slices.IndexFunc(rows, func(old []string) bool { return old[0] == row[0] }); i >= 0 {
+		rows[i] = row
+	} else {
+		rows = append(rows, row)
+	}
+	writeSection(b, section, markdownTable(rows[0], rows[1:]))
+}
