@@ -7,7 +7,7 @@ import (
 const (
 	logBytes   = 16 * turnoverLogSegment // above which a log frees its oldest segment
 	restRate   = turnoverSegment / 256   // bytes of an erasure that earn a second of rest
-	entryBytes = 100                     // of a log entry without events
+	entryBytes = 200                     // per partition and step: entries without events, and its state at the start of each log segment
 )
 
 // diskBytes returns the size of each disk, 0 if it is unlimited. Most workloads make a finite disk short of space, but
