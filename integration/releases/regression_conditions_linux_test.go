@@ -5,11 +5,15 @@ package releases
 import (
 	"bytes"
 	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -18,6 +22,7 @@ import (
 	"github.com/pushd/pushd/integration/internal/disks"
 	"github.com/pushd/pushd/integration/internal/harness"
 	"github.com/pushd/pushd/integration/internal/lag"
+	"github.com/pushd/pushd/protocol"
 )
 
 const (
@@ -31,6 +36,7 @@ type condition struct {
 	name    string
 	sizes   []int            // of the cluster
 	flags   []string         // of every node
+	diskMiB int              // of every node; 0 means diskMiB
 	hasKeys bool             // the nodes require a token, which the clients have
 	clients []ordinaryClient // beside the usual ones
 
@@ -47,6 +53,11 @@ var (
 		{"large publish", 1, 500 * time.Millisecond, publishing("feed", 200_000)},
 		{"refused upload", 1, time.Second, (*route).uploadWithBadToken},
 	}
+	expiringFeeds = []ordinaryClient{
+		{"first expiring feed", 1, 100 * time.Millisecond, publishing("feed.a", 200_000)},
+		{"second expiring feed", 1, 100 * time.Millisecond, publishing("feed.b", 200_000)},
+		{"third expiring feed", 1, 100 * time.Millisecond, publishing("feed.c", 200_000)},
+	}
 )
 
 var conditions = []condition{
@@ -57,6 +68,7 @@ var conditions = []condition{
 	{name: "clients that never read events", sizes: bothSizes, begin: storeLargePage, last: neverReading("/v1/topics/page/events")},
 	{name: "unfinished uploads without credentials", sizes: bothSizes, hasKeys: true, clients: uploaders, last: neverFinishing},
 	{name: "nearly full disks", sizes: bothSizes, clients: []ordinaryClient{largeEvents}, begin: fillDisks, last: lasting(25 * time.Second)},
+	{name: "a small disk under steady expiry", sizes: []int{1}, diskMiB: 2000, clients: expiringFeeds, begin: expireFeeds, last: narrowDisk},
 	{name: "all disks slow", sizes: bothSizes, last: func(s *trial) { slowDown(s.syncs) }},
 	{name: "another node's disk slow", sizes: []int{3}, last: func(s *trial) { slowDown(s.syncs[1:2]) }},
 	{name: "another node drains", sizes: []int{3}, last: drainAnother},
@@ -193,6 +205,39 @@ func fillDisks(s *trial) {
 		fill()
 		s.inBackground(50*time.Millisecond, fill)
 	}
+}
+
+func expireFeeds(s *trial) { s.nodes[0].Put("/v1/policies/feed.*", `{"max_age":"4s"}`) }
+
+// narrowDisk lets the node gather garbage while space is ample. Another program then takes the same amount from every
+// build, so a node that keeps more, or frees it later, rejects events.
+func narrowDisk(s *trial) {
+	const stepMiB, steps = 125, 10
+	time.Sleep(30 * time.Second)
+	stored, err := s.nodes[0].Get("/v1/topics/feed.a")
+	var feed protocol.TopicInfo
+	if err == nil {
+		err = json.Unmarshal(stored, &feed)
+	}
+	if err != nil || feed.LastOffset < 400 { // more than a segment
+		s.t.Fatalf("the machine is too busy for this load: a feed has %d events, error %v", feed.LastOffset, err)
+	}
+	filler, err := os.Create(filepath.Join(filepath.Dir(s.nodes[0].Dir), "filler"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer filler.Close()
+	for step := range int64(steps) {
+		err = syscall.EINTR
+		for err == syscall.EINTR {
+			err = syscall.Fallocate(int(filler.Fd()), 0, step*stepMiB<<20, stepMiB<<20)
+		}
+		if err != nil {
+			s.t.Fatalf("take disk space: %v", err)
+		}
+		time.Sleep(time.Second)
+	}
+	time.Sleep(15 * time.Second)
 }
 
 // slowDown makes syncs slow for long enough to count as a stall, then one of them much slower, and finally prompt again.

@@ -3,6 +3,7 @@
 package releases
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -97,7 +98,7 @@ func startTrial(t *testing.T, program string, c condition, size int) *trial {
 	s := &trial{t: t, endpoint: harness.NewReceiver(t, nil)}
 	var dirs []string
 	for range size {
-		dirs = append(dirs, disks.Small(t, diskMiB))
+		dirs = append(dirs, disks.Small(t, cmp.Or(c.diskMiB, diskMiB)))
 		s.syncs = append(s.syncs, &lag.Syncs{})
 	}
 	flags, token := slices.Concat(harness.OpenFlags, c.flags), ""
