@@ -38,9 +38,9 @@ func (h *turnoverHistory) budget() writes {
 		snapshots: published/2 + state*(1+published/logBytes),                            // a crowded log forces them
 		stored:    published * 11 / 10,
 	}
-	if p.isMixed() { // events that outlive their segment are copied out of it, and again in merges
+	if p.isMixed() { // events that outlive their segment are copied out of it, and again at each doubling by a merge
 		outliving := published * int64(p.lasting+p.longer+jobsPercent) / 100
-		b.copied += min(4*outliving, published*2/3)
+		b.copied += min(6*outliving, published*2/3)
 	}
 	if p.fault != "none" { // a node starts without spare segments, and may receive the partitions' files
 		b.log += logBytes
