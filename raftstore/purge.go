@@ -52,16 +52,15 @@ type purger struct {
 	erasing    *wal.Purge // nil if no erasure is running
 	rotated    time.Time  // when the log left the segments of that erasure; zero until then
 	quarantine time.Time  // files quarantined before this time are to be removed; zero if none are left
-	wasFull    bool
+	level      disk.Level // of the disk at the last step
 }
 
-func (p *purger) step(now time.Time) {
+func (p *purger) step(now time.Time, level disk.Level) {
 	s := p.store
-	full := s.Full()
-	if p.shrinkWanted.Swap(false) || full && !p.wasFull {
+	if p.shrinkWanted.Swap(false) || level > p.level {
 		p.shrinking, p.shrinkUntil = wal.PurgeInactive(s.wal), now.Add(shrinkPatience)
 	}
-	p.wasFull = full
+	p.level = level
 	if p.shrinking != nil {
 		done := p.release(p.shrinking, false)
 		if done || now.After(p.shrinkUntil) {

@@ -187,7 +187,8 @@ func (n *finiteNode) erase() {
 
 // purges are the steps that move entries within the log, by what starts them.
 var purges = map[string]func(n *finiteNode){
-	"the disk fills": func(n *finiteNode) { n.disk.leave(5 * scaledMiB) },
+	"the disk fills":    func(n *finiteNode) { n.disk.leave(5 * scaledMiB) },
+	"the disk runs low": func(n *finiteNode) { n.disk.leave(scaledMinimum / 2) },
 	"a start on a full disk": func(n *finiteNode) {
 		n.stop(n.id)
 		n.disk.leave(5 * scaledMiB)

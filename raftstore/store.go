@@ -264,14 +264,14 @@ func (s *Store) keep() {
 		s.mu.Lock()
 		groups := s.openGroups()
 		s.mu.Unlock()
-		s.disk.Measure(time.Now())
+		level := s.disk.Measure(time.Now())
 		for _, g := range groups {
 			if g.wantsSnapshot.Load() || s.isSnapshotDue(g) {
 				s.snapshot(g)
 			}
 		}
 		s.relieve()
-		s.purger.step(time.Now())
+		s.purger.step(time.Now(), level)
 	}
 }
 
