@@ -38,15 +38,18 @@ const openAnswers, answerChunks, lastingEvery = 200, 300, 101
 
 var (
 	largeEvents = writeLoad{
-		"large", "10 topics, 32 kB", 32_000, 200, []keptAs{{"large", 24 * time.Hour, 1000}},
+		"large", "10 topics, 32 kB", 32_000, 200,
+		[]keptAs{{"large", 24 * time.Hour, 1000}},
 		func(n int) string { return fmt.Sprint("large.", n%10) },
 	}
 	topicPerUser = writeLoad{
-		"users", "100,000 topics, 200 B", 200, 10_000, []keptAs{{"users", shortAge, 10_000}},
+		"users", "100,000 topics, 200 B", 200, 10_000,
+		[]keptAs{{"users", shortAge, 10_000}},
 		func(n int) string { return fmt.Sprint("users.", n%100_000) },
 	}
 	topicPerAnswer = writeLoad{
-		"answers", "a topic per answer, 100 B", 100, 10_000, []keptAs{{"answers", shortAge, 10_000}, lasting},
+		"answers", "a topic per answer, 100 B", 100, 10_000,
+		[]keptAs{{"answers", shortAge, 10_000}, lasting},
 		func(n int) string {
 			if n%lastingEvery == 0 {
 				return fmt.Sprint("lasting.", n%1000)
@@ -55,7 +58,8 @@ var (
 		},
 	}
 	storedAccounts = writeLoad{
-		"deletions", "1 GB stored, a topic deleted every 10 s", 8000, 2000, []keptAs{accounts},
+		"deletions", "1 GB stored, a topic deleted every 10 s", 8000, 2000,
+		[]keptAs{accounts},
 		func(n int) string { return fmt.Sprint("accounts.", n%1000) },
 	}
 )
