@@ -74,14 +74,7 @@ func TestTheLogOfManyPartitionsSurvivesAFullDisk(t *testing.T) {
 					p.WaitFor("a short log", func() bool { return len(p.Files("wal/*.wal")) <= 3 })
 				}
 			}
-			for i, topic := range topics {
-				var info protocol.TopicInfo
-				p := nodes[i%c.nodes]
-				p.Wait("a description of "+topic, func() error { return p.GetJSON("/v1/topics/"+topic, &info) })
-				if got := len(p.Everything(topic)); got != c.events || int(info.Partition) != i {
-					t.Errorf("%s: got %d events in partition %d, want %d in %d", topic, got, info.Partition, c.events, i)
-				}
-			}
+			wantEventsInEachPartition(t, nodes, topics, c.events)
 			for _, p := range nodes {
 				unfill(p)
 			}
@@ -90,5 +83,18 @@ func TestTheLogOfManyPartitionsSurvivesAFullDisk(t *testing.T) {
 			}
 			first.WaitWhole(c.nodes)
 		})
+	}
+}
+
+// wantEventsInEachPartition polls the topics of [topicPerPartition] at the nodes in turn.
+func wantEventsInEachPartition(t *testing.T, nodes []*harness.Process, topics []string, events int) {
+	t.Helper()
+	for i, topic := range topics {
+		var info protocol.TopicInfo
+		p := nodes[i%len(nodes)]
+		p.Wait("a description of "+topic, func() error { return p.GetJSON("/v1/topics/"+topic, &info) })
+		if got := len(p.Everything(topic)); got != events || int(info.Partition) != i {
+			t.Errorf("%s: got %d events in partition %d, want %d in %d", topic, got, info.Partition, events, i)
+		}
 	}
 }
