@@ -217,9 +217,11 @@ func (h *turnoverHistory) settle() {
 			h.Fatalf("WRONG: %v after a lone deletion, %s has its events", erasedAfter, path)
 		}
 	}
+	snapshotWait := time.Duration(h.plan.stateBytes()/int64(h.partitions)/restRate) * time.Second // of replaced files
+	quiet := quietFor + snapshotWait
 	began, lastWrite, written := time.Now(), time.Now(), h.totals()
-	for time.Since(lastWrite) < quietFor || h.unerased() != "" {
-		if time.Since(began) > longestRest+erasedAfter+quietFor {
+	for time.Since(lastWrite) < quiet || h.unerased() != "" {
+		if time.Since(began) > longestRest+erasedAfter+quiet {
 			h.Fatalf("WRONG: %v after the load, the last write was %v ago, and the file with deleted events is %q", time.Since(began), time.Since(lastWrite), h.unerased())
 		}
 		time.Sleep(quietFor / 4)
