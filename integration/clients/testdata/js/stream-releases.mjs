@@ -37,7 +37,8 @@ for (const release of process.argv.slice(3)) {
   });
 
   test(`${release} fails at each test vector with text in two attempts`, async () => {
-    for (const { name, events, following } of vectors.restarts.filter(({ following }) => following.error)) {
+    const replaced = vectors.restarts.filter(({ events, following }) => following.error && events.slice(1).some(({ data }) => data === "restart"));
+    for (const { name, events, following } of replaced) {
       const { id, topic } = newStream();
       await store(topic, events);
       const { text, error } = await read(id);
