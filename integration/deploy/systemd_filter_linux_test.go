@@ -106,10 +106,13 @@ func (u systemdUnit) useStorage(t *testing.T) *container {
 	machine.must(syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{})) // LimitCORE
 	c := u.start(machine, "n1", netns.New(t).AddHost(), "partitions: 1\n")
 	c.WaitReady()
-	c.Put("/v1/policies/bulk", `{"max_bytes":100000000}`) // nothing is compacted early
+	c.Put("/v1/policies/bulk", `{"max_bytes":200000000}`) // nothing is compacted early
 	c.Store("kept", "first")
-	for range 140 {
+	for i := range 280 { // two segments, since the garbage of one may stay
 		c.Store("bulk", strings.Repeat("x", 500_000))
+		if i == 200 {
+			c.Store("also-kept", "second")
+		}
 	}
 	var full string
 	c.Wait("a sealed segment", func() error {
