@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/integration/internal/disks"
 	"github.com/pushd/pushd/protocol/client"
 )
 
@@ -28,7 +27,7 @@ const (
 type agingCluster struct {
 	b      *testing.B
 	nodes  []*agent
-	disks  []*disks.Metered
+	disks  []*meteredDisk
 	client *client.Client // of all nodes
 }
 
@@ -83,8 +82,8 @@ func startAgingCluster(b *testing.B) *agingCluster {
 	c := &agingCluster{b: b}
 	var servers []string
 	for i := range 3 {
-		disk := disks.NewMetered(b, meteredGiB)
-		o := agentOptions{name: fmt.Sprint("n", i+1), dataDir: filepath.Join(disk.Dir, "data"), flags: []string{"--partitions", "12"}}
+		disk := newMeteredDisk(b, meteredGiB)
+		o := agentOptions{name: fmt.Sprint("n", i+1), dataDir: filepath.Join(disk.dir, "data"), flags: []string{"--partitions", "12"}}
 		if i > 0 {
 			o.join = c.nodes[0].gossip
 		}
@@ -144,7 +143,7 @@ func countOnce(ctx context.Context, sub *client.Subscription, received *atomic.I
 func (c *agingCluster) measurePeriod(period int, payload func() int64) []string {
 	written := func() (sum int64) {
 		for _, disk := range c.disks {
-			sum += disk.Written()
+			sum += disk.written()
 		}
 		return sum
 	}
@@ -153,7 +152,7 @@ func (c *agingCluster) measurePeriod(period int, payload func() int64) []string 
 	for sample := range agingSamples {
 		pause(c.b, agingPeriod/agingSamples)
 		for i, node := range c.nodes {
-			used, resident = max(used, c.disks[i].Used()), max(resident, int64(node.residentBytes(c.b)))
+			used, resident = max(used, c.disks[i].used()), max(resident, int64(node.residentBytes(c.b)))
 		}
 		if node := c.nodes[period%len(c.nodes)]; sample == agingSamples/2 {
 			node.end()

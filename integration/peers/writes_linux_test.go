@@ -92,7 +92,7 @@ func writeRates(b *testing.B, title string, servers []meteredServer, span time.D
 	type reading struct{ written, divisor float64 }
 	read := func() (all []reading) {
 		for i, s := range servers {
-			all = append(all, reading{float64(s.disk.Written()), divisor(i)})
+			all = append(all, reading{float64(s.disk.written()), divisor(i)})
 		}
 		return all
 	}
@@ -107,7 +107,7 @@ func writeRates(b *testing.B, title string, servers []meteredServer, span time.D
 			return (to[i].written - from[i].written) / (to[i].divisor - from[i].divisor)
 		}
 		fmt.Printf("%s, %s: %.2f, then %.2f; in all %.2f, with a divisor of %.0f; %d MiB on disk\n",
-			s.name, title, rate(first, middle), rate(middle, last), rate(first, last), last[i].divisor-first[i].divisor, s.disk.Used()>>20)
+			s.name, title, rate(first, middle), rate(middle, last), rate(first, last), last[i].divisor-first[i].divisor, s.disk.used()>>20)
 		switch s.name {
 		case pushdName:
 			row = append(row, figure(rate(first, last)), figure(rate(first, middle))+"; "+figure(rate(middle, last)))

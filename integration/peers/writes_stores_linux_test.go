@@ -8,7 +8,6 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/pushd/pushd/integration/internal/disks"
 	"github.com/pushd/pushd/integration/internal/ports"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
@@ -28,19 +27,19 @@ type eventStore interface {
 type meteredServer struct {
 	eventStore
 	name string
-	disk *disks.Metered
+	disk *meteredDisk
 }
 
 // startMetered runs each build of pushd, and JetStream with its defaults.
 func startMetered(b *testing.B, kept []keptAs) []meteredServer {
 	b.Helper()
 	servers := perBuild(func(v build) meteredServer {
-		disk := disks.NewMetered(b, meteredGiB)
-		node := startAgent(b, v.binary, agentOptions{name: "n1", dataDir: filepath.Join(disk.Dir, "data")})
+		disk := newMeteredDisk(b, meteredGiB)
+		node := startAgent(b, v.binary, agentOptions{name: "n1", dataDir: filepath.Join(disk.dir, "data")})
 		return meteredServer{pushdStore{node.client(b)}, v.name(), disk}
 	})
-	disk := disks.NewMetered(b, meteredGiB)
-	node := jetStreamNode{Name: "n1", Dir: disk.Dir, Client: ports.TempAddr(b)}
+	disk := newMeteredDisk(b, meteredGiB)
+	node := jetStreamNode{Name: "n1", Dir: disk.dir, Client: ports.TempAddr(b)}
 	node.start(b, loopback)
 	servers = append(servers, meteredServer{jetStreamStore{connectJetStream(b, node.Client)}, jetStreamDefault, disk})
 	for _, s := range servers {

@@ -1,4 +1,4 @@
-package disks
+package peers
 
 import (
 	"errors"
@@ -15,15 +15,15 @@ import (
 	"github.com/pushd/pushd/integration/tool"
 )
 
-// Metered is an ext4 file system on a loop device, which counts the bytes that reach it. A process's own counter,
+// meteredDisk is an ext4 file system on a loop device, which counts the bytes that reach it. A process's own counter,
 // write_bytes, counts up to three times as much for small writes.
-type Metered struct {
-	Dir string // where it is mounted
+type meteredDisk struct {
+	dir string // where it is mounted
 	t   testing.TB
 }
 
-// NewMetered mounts a sparse image, or skips the test. Call it before starting the server, so that the server ends first.
-func NewMetered(t testing.TB, gib int64) *Metered {
+// newMeteredDisk mounts a sparse image, or skips the test. Call it before starting the server, so that the server ends first.
+func newMeteredDisk(t testing.TB, gib int64) *meteredDisk {
 	t.Helper()
 	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
 	err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, gib<<30))
@@ -40,37 +40,30 @@ func NewMetered(t testing.TB, gib int64) *Metered {
 		tool.Missing(t, fmt.Sprintf("mounting a file as a disk is not allowed here: %v: %s", err, out))
 	}
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
-	return &Metered{Dir: dir, t: t}
+	return &meteredDisk{dir: dir, t: t}
 }
 
-// Written syncs the file system, and returns the bytes that the device has received.
-func (m *Metered) Written() int64 {
+// written syncs the file system, and returns the bytes that the device has received.
+func (m *meteredDisk) written() int64 {
 	m.t.Helper()
-	dir, err := os.Open(m.Dir)
-	m.check(err)
+	dir, err := os.Open(m.dir)
+	must(m.t, err)
 	defer dir.Close()
-	m.check(unix.Syncfs(int(dir.Fd())))
+	must(m.t, unix.Syncfs(int(dir.Fd())))
 	var info unix.Stat_t
-	m.check(unix.Stat(m.Dir, &info))
+	must(m.t, unix.Stat(m.dir, &info))
 	stat, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(info.Dev), unix.Minor(info.Dev)))
-	m.check(err)
+	must(m.t, err)
 	const sectorsWritten, sectorBytes = 6, 512 // Documentation/block/stat.rst
 	sectors, err := strconv.ParseInt(strings.Fields(string(stat))[sectorsWritten], 10, 64)
-	m.check(err)
+	must(m.t, err)
 	return sectors * sectorBytes
 }
 
-// Used returns the bytes that files take.
-func (m *Metered) Used() int64 {
+// used returns the bytes that files take.
+func (m *meteredDisk) used() int64 {
 	m.t.Helper()
 	var disk unix.Statfs_t
-	m.check(unix.Statfs(m.Dir, &disk))
+	must(m.t, unix.Statfs(m.dir, &disk))
 	return int64(disk.Blocks-disk.Bfree) * disk.Bsize
-}
-
-func (m *Metered) check(err error) {
-	m.t.Helper()
-	if err != nil {
-		m.t.Fatal(err)
-	}
 }
