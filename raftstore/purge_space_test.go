@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pushd/pushd/raftstore/disk"
@@ -28,7 +30,7 @@ const (
 type finiteDisk struct {
 	*memdisk.FS
 	capacity atomic.Int64
-	greedy   atomic.Bool // another program takes all space that is freed
+	greedy   atomic.Bool // another program takes the space of each log segment that is freed
 	ranOut   atomic.Bool // a write has failed
 }
 
@@ -39,16 +41,22 @@ func (d *finiteDisk) used() (n int64) {
 	return n
 }
 
-func (d *finiteDisk) free() int64 { return max(0, d.capacity.Load()-d.used()) }
+func (d *finiteDisk) free() int64 {
+	used := d.used() // first, since the other program takes a file's space before the file is gone
+	return max(0, d.capacity.Load()-used)
+}
 
-func (d *finiteDisk) leave(free int64) { d.capacity.Store(d.used() + free) }
+func (d *finiteDisk) leave(free int64) {
+	synctest.Wait() // for a segment that is being prepared
+	d.capacity.Store(d.used() + free)
+}
 
 func (d *finiteDisk) Space(string) (free, total int64, err error) {
 	return d.free(), 10 * scaledMinimum, nil
 }
 
 func (d *finiteDisk) Remove(name string) error {
-	if d.greedy.Load() && !strings.HasSuffix(name, ".tmp") {
+	if d.greedy.Load() && strings.HasSuffix(name, ".free") {
 		d.capacity.Add(-int64(len(d.Bytes(name))))
 	}
 	return d.FS.Remove(name)
@@ -277,7 +285,7 @@ func TestASegmentThatDoesNotFitLeavesTheFreeSpaceAlone(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		n := newFiniteNode(t, 1)
 		n.leader(0)
-		n.disk.greedy.Store(true) // and takes the reserve
+		n.disk.Lose(filepath.Join(n.dir, "reserve.bin"))
 		n.disk.leave(12 * scaledMiB)
 		n.load(1, 6*scaledMiB, "x") // has the next segment prepared
 		n.wantRest()
