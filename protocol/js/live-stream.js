@@ -81,7 +81,8 @@ export class LiveStream {
     } catch (error) {
       return this.finish("failed", error);
     }
-    if (event.end && transcript.includes(event)) this.finish(event.data === "complete" ? "complete" : "stopped");
+    const whole = event.data === "complete" && event.offset !== 1; // a lone end may be that of a stream which was deleted
+    if (event.end && transcript.includes(event)) this.finish(whole ? "complete" : "stopped");
     else if (transcript.offset >= this.backlog) this.show(this.text ? "streaming" : "waiting");
   }
 

@@ -288,8 +288,8 @@ class Transcript:
             return ""
         if problem := self._problem(item):
             raise Error("stream_failed", f"the stream {self._topic} {problem}", 502)
-        if item.end:
-            self.outcome = outcome_of(item)
+        if item.end:  # a lone end may be that of a stream which was deleted
+            self.outcome = "stopped" if item.offset == 1 else outcome_of(item)
         text = "" if item.end or item.type in ("start", "heartbeat") else item.data
         decoded = self._pairs.decode(text.encode("utf-16-le", "surrogatepass"), final=item.end)
         self._has_text |= bool(decoded)

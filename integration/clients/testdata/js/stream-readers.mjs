@@ -100,6 +100,16 @@ test("LiveStream reports a backlog as one change, and only an explicit end as co
   }
 });
 
+test("LiveStream does not show the end of a deleted stream as complete", async () => {
+  for (const [before, status] of [[[], "stopped"], [[start], "complete"]]) {
+    const { topic } = newStream();
+    await store(topic, [...before, complete]);
+    const { seen, ended } = follow(topic);
+    await ended();
+    assert.deepEqual(seen, [`${status}:`]);
+  }
+});
+
 test("close() keeps the snapshot, and client.close() clears the text", async () => {
   const { topic } = newStream(), closed = follow(topic), signedOut = follow(topic);
   await store(topic, [start, ...chunks("private")]);

@@ -269,6 +269,23 @@ class Reader(RestartCase):
                     await self.store(event)
                 self.assertEqual(await text_of(self.read()), (case["text"], case["error"]))
 
+    async def test_a_stream_that_is_deleted_before_its_end_is_not_complete(self) -> None:
+        source = Source("lost")
+        writing = self.start(self.attempt(source, restart=False))
+        await self.started()
+        while "lost" not in await self.stored():
+            await asyncio.sleep(0.05)
+        await self.pushd.request(f"/v1/topics/{self.topic}", method="DELETE")
+        source.put(None)
+        await writing
+        reader = self.read()
+        self.assertEqual((await text_of(reader), reader.outcome), (("", None), "stopped"))
+
+    async def test_a_stream_without_text_can_be_complete(self) -> None:
+        await self.attempt(Source(None), restart=False)
+        reader = self.read()
+        self.assertEqual((await text_of(reader), reader.outcome), (("", None), "complete"))
+
     async def test_a_reader_of_a_queued_job_waits_for_its_writer(self) -> None:
         await self.pushd.publish(self.topic, "", type="start")
         reader = self.read(silence=0.05)
