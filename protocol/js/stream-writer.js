@@ -38,6 +38,8 @@ export function endStream(client, topic, outcome, ifMatch) { return client.end(t
 export class PlainWriter {
   writer = newID();
   offset = 0; // of the last event written
+  /** @type {number | undefined} of the topic at the start */
+  epoch;
   ended = new PushdError("topic_ended", "stopped", 409); // halts the writer once someone else has ended the topic
 
   /** @param {string} id @param {string} topic @param {WriterOptions} options */
@@ -51,7 +53,9 @@ export class PlainWriter {
   /** Publishes the start. It returns nothing if the stream was stopped before it began. @returns {Promise<Published | undefined>} */
   async claim() {
     try {
-      return await this.append(undefined, { type: "start", ifMatch: 0 });
+      const start = await this.append(undefined, { type: "start", ifMatch: 0 });
+      this.epoch = start.epoch;
+      return start;
     } catch (/** @type {any} */ err) {
       if (err?.code !== "offset_mismatch" && err?.code !== "topic_ended") throw err;
       const [last] = (await lastPage(this.client, this.topic)).events;
@@ -153,9 +157,11 @@ export class PlainWriter {
       await endStream(client, topic, outcome, this.offset);
     } catch (/** @type {any} */ err) {
       if (err?.code !== "offset_mismatch") throw err;
-      const restart = await lastPage(client, topic, (page) => page.up_to_date).then(() => findRestart(client, topic)).catch((cause) => void console.error(cause));
+      const last = await lastPage(client, topic, (page) => page.up_to_date).catch((cause) => void console.error(cause));
+      const restart = last && await findRestart(client, topic).catch((cause) => void console.error(cause));
+      const own = restart === 0 && last?.events[0]?.epoch === this.epoch; // otherwise the text may be another writer's
       if (restart) console.error(`pushd: the stream ${topic} failed:`, restartedError(topic));
-      else await endStream(client, topic, restart === 0 ? outcome : "failed"); // without a search, the text may be another attempt's
+      else await endStream(client, topic, own ? outcome : "failed");
     }
   }
 
@@ -177,8 +183,6 @@ export class PlainWriter {
 export class RestartingWriter extends PlainWriter {
   restart = 0; // the offset of this attempt's restart
   requests = 0;
-  /** @type {number | undefined} of the topic at the restart */
-  epoch;
   unsent = "";
   /** @type {Promise<void> | undefined} while there is text to send */
   sending;

@@ -21,6 +21,8 @@ export declare class PlainWriter {
     client: Client;
     writer: string;
     offset: number;
+    /** @type {number | undefined} of the topic at the start */
+    epoch: number | undefined;
     ended: PushdError;
     /** @param {string} id @param {string} topic @param {WriterOptions} options */
     constructor(id: string, topic: string, options: WriterOptions);
@@ -61,8 +63,6 @@ export declare class PlainWriter {
 export declare class RestartingWriter extends PlainWriter {
     restart: number;
     requests: number;
-    /** @type {number | undefined} of the topic at the restart */
-    epoch: number | undefined;
     unsent: string;
     /** @type {Promise<void> | undefined} while there is text to send */
     sending: Promise<void> | undefined;

@@ -41,7 +41,7 @@ class Outbox:
         self._path = f"/v1/topics/{self.topic}/events"
         self._writer = uuid4()
         self._offset = 0  # of the last event stored, which each further request requires to be the topic's last
-        self._first = 0  # the offset of this writer's start
+        self._first = self._epoch = 0  # the offset and the epoch of this writer's start
         self._chunks: deque[str] = deque()  # each fits into an event
         self._characters = 0
         self._last_chunk = self._last_request = 0.0  # when each was sent
@@ -119,7 +119,7 @@ class Outbox:
         return "stopped"
 
     def _begin(self, start: Published) -> Pages:
-        self._first = start.offset
+        self._first, self._epoch = start.offset, start.epoch
         return Pages(self._cluster, self.topic, start.cursor, type="start")  # an end passes every filter
 
     def _disturbed(self) -> Error:
@@ -141,9 +141,14 @@ class Outbox:
         return self._disturbed()
 
     def _replaced(self) -> Steps[bool]:
-        yield from last_event(self._cluster, self.topic, known=lambda _: False)  # waits for a current replica
+        """Without a later restart, it raises if the topic was deleted."""
+        last, _ = yield from last_event(self._cluster, self.topic, known=lambda _: False)  # from a current replica
         restart, _ = yield from last_restart(self._cluster, self.topic)
-        return restart is not None and restart.offset > self._first
+        if restart and restart.offset > self._first:
+            return True
+        if not last or last.epoch != self._epoch:
+            raise self._disturbed()
+        return False
 
     def _append(self, body: bytes | None, headers: dict[str, str], **query: str) -> Steps[Published]:
         self._last_request = time.monotonic()
@@ -185,9 +190,9 @@ class Outbox:
                 raise
         try:
             replaced = yield from self._replaced()
-        except Error:  # the text may be another attempt's
-            yield from _calls.end(self._cluster, self.topic, "failed")
-            return self._disturbed()
+        except Error:  # the text may be another writer's
+            ended = yield from _calls.end(self._cluster, self.topic, "failed")
+            return ended if outcome == "failed" else self._disturbed()
         return restarted(self.topic) if replaced else (yield from _calls.end(self._cluster, self.topic, outcome))
 
     def _conditional_end(self, outcome: str) -> Steps[Published]:

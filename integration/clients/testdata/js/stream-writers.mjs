@@ -108,6 +108,15 @@ test("a plain writer completes a topic that has another publisher's event", asyn
   assert.deepEqual((await stored(stream.topic)).slice(1), ["old", "search", "complete"]);
 });
 
+test("a plain writer does not complete a new topic of the same name", async () => {
+  const stream = newStream(), plain = await deafAttempt(stream, { restart: false });
+  await client.request("/v1/topics/" + stream.topic, { method: "DELETE" });
+  await store(stream.topic, [{ type: "start" }, { data: "Do " }, { data: "delete" }]);
+  plain.out.close();
+  await plain.writing;
+  assert.deepEqual(await follow(stream.topic).ended(), { text: "Do delete", error: "stream_failed" });
+});
+
 test("a plain writer that cannot look for a restart fails a topic that has one", async () => {
   const stream = newStream(), blind = intercepted((to, init) => (init.method ? undefined : Response.json({ code: "forbidden", detail: "no" }, { status: 403 })));
   const plain = await attempt(stream.id, { client: blind, restart: false });

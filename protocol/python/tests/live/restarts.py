@@ -258,6 +258,15 @@ class Races(RestartCase):
         self.assertEqual(await self.race(CHUNK, delayed_request(recreate)), "stream_failed")
         self.assertNotIn("complete", await self.stored())
 
+    async def test_a_plain_writer_does_not_complete_a_new_topic_of_the_same_name(self) -> None:
+        async def recreate() -> None:
+            await self.pushd.request(f"/v1/topics/{self.topic}", method="DELETE")
+            for event in {"type": "start", "data": ""}, {"data": "Do "}, {"data": "delete"}:
+                await self.store(event)
+
+        result = await self.race(END, delayed_request(recreate), restart=False)
+        self.assertEqual((result, await text_of(self.read())), ("stream_failed", ("Do delete", "stream_failed")))
+
 
 class Reader(RestartCase):
     async def test_the_shared_vectors(self) -> None:
@@ -269,15 +278,8 @@ class Reader(RestartCase):
                     await self.store(event)
                 self.assertEqual(await text_of(self.read()), (case["text"], case["error"]))
 
-    async def test_a_stream_that_is_deleted_before_its_end_is_not_complete(self) -> None:
-        source = Source("lost")
-        writing = self.start(self.attempt(source, restart=False))
-        await self.started()
-        while "lost" not in await self.stored():
-            await asyncio.sleep(0.05)
-        await self.pushd.request(f"/v1/topics/{self.topic}", method="DELETE")
-        source.put(None)
-        await writing
+    async def test_the_end_of_a_deleted_stream_is_not_complete(self) -> None:
+        await self.pushd.end(self.topic, "complete")
         reader = self.read()
         self.assertEqual((await text_of(reader), reader.outcome), (("", None), "stopped"))
 
