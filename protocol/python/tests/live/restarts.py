@@ -258,6 +258,15 @@ class Races(RestartCase):
         self.assertEqual(await self.race(CHUNK, delayed_request(recreate)), "stream_failed")
         self.assertNotIn("complete", await self.stored())
 
+    async def test_a_plain_writer_does_not_complete_a_new_topic_of_the_same_name(self) -> None:
+        async def recreate() -> None:
+            await self.pushd.request(f"/v1/topics/{self.topic}", method="DELETE")
+            for event in {"type": "start", "data": ""}, {"data": "Do "}, {"data": "delete"}:
+                await self.store(event)
+
+        result = await self.race(END, delayed_request(recreate), restart=False)
+        self.assertEqual((result, await text_of(self.read())), ("stream_failed", ("Do delete", "stream_failed")))
+
 
 class Reader(RestartCase):
     async def test_the_shared_vectors(self) -> None:
@@ -268,6 +277,16 @@ class Reader(RestartCase):
                 for event in case["events"]:
                     await self.store(event)
                 self.assertEqual(await text_of(self.read()), (case["text"], case["error"]))
+
+    async def test_the_end_of_a_deleted_stream_is_not_complete(self) -> None:
+        await self.pushd.end(self.topic, "complete")
+        reader = self.read()
+        self.assertEqual((await text_of(reader), reader.outcome), (("", None), "stopped"))
+
+    async def test_a_stream_without_text_can_be_complete(self) -> None:
+        await self.attempt(Source(None), restart=False)
+        reader = self.read()
+        self.assertEqual((await text_of(reader), reader.outcome), (("", None), "complete"))
 
     async def test_a_reader_of_a_queued_job_waits_for_its_writer(self) -> None:
         await self.pushd.publish(self.topic, "", type="start")
