@@ -3,11 +3,10 @@ package tool
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 )
 
@@ -27,11 +26,13 @@ func NpmPackages(t testing.TB, project string) string {
 	}
 	sum := sha256.Sum256(lock)
 	dir := filepath.Join(cache, "pushd-test", "npm-"+hex.EncodeToString(sum[:8]))
-	if _, err := os.Stat(dir); err == nil {
-		return dir
-	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		t.Fatal(err)
+	}
+	turn := lockFile(t, dir+".lock") // tests that start together share one installation
+	defer turn.Close()
+	if _, err := os.Stat(dir); err == nil {
+		return dir
 	}
 	fresh, err := os.MkdirTemp(filepath.Dir(dir), "new-")
 	if err != nil {
@@ -52,8 +53,24 @@ func NpmPackages(t testing.TB, project string) string {
 	if out, err := install.CombinedOutput(); err != nil {
 		Missing(t, "npm packages can't be installed: "+err.Error()+"\n"+string(out))
 	}
-	if err := os.Rename(fresh, dir); err != nil && !errors.Is(err, fs.ErrExist) { // another run may have been first
+	err = os.Rename(fresh, dir)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return dir
+}
+
+// lockFile waits for an exclusive lock, which lasts until the file is closed.
+func lockFile(t testing.TB, path string) *os.File {
+	t.Helper()
+	file, err := os.Create(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = syscall.Flock(int(file.Fd()), syscall.LOCK_EX)
+	if err != nil {
+		_ = file.Close()
+		t.Fatalf("lock %s: %v", path, err)
+	}
+	return file
 }
