@@ -35,16 +35,18 @@ func TestEveryEntryPointCompilesUnderCommonTypeScriptSettings(t *testing.T) {
 	project := npm.Project(t)
 	importEntryPoints(t, project)
 	typeScript5 := filepath.Join(tool.NpmPackages(t, "testdata/openapi"), "node_modules", ".bin", "tsc")
+	build := []string{"--build", "--verbose"} // which names the settings before their errors
 	for _, settings := range typeScriptSettings {
-		t.Run(settings.name, func(t *testing.T) {
-			config := `{"compilerOptions": {"strict": true, "noEmit": true, "skipDefaultLibCheck": true, ` + settings.options + `}}`
-			harness.WriteFile(t, filepath.Join(project, "tsconfig.json"), config)
-			harness.MustRunIn(t, project, typeScript5)
-			if !settings.legacy {
-				harness.MustRunIn(t, project, bin("tsc"))
-			}
-		})
+		file := settings.name + ".json"
+		config := `{"compilerOptions": {"strict": true, "noEmit": true, "skipDefaultLibCheck": true, ` + settings.options + `}}`
+		harness.WriteFile(t, filepath.Join(project, file), config)
+		build = append(build, file)
+		if !settings.legacy {
+			t.Run(settings.name, func(t *testing.T) { harness.MustRunIn(t, project, bin("tsc"), "--project", file) })
+		}
 	}
+	// One process checks all settings, since this compiler is slow until Node has optimized it.
+	t.Run("TypeScript 5", func(t *testing.T) { harness.MustRunIn(t, project, typeScript5, build...) })
 }
 
 // importEntryPoints writes a module for each entry point of the installed package.
