@@ -42,6 +42,7 @@ const (
 	stateMarginPart      = 8         // a snapshot's state leaves this part of the free space,
 	maxStateMargin       = 2 << 20   // or this much, since a node stops if it cannot store an applied entry
 	lastFreeBytes        = 1 << 20   // with less free space, even commands that free space are refused
+	compactionSegments   = 5         // log segments in whose space the broker can compact its largest file
 	maxAttachments       = 1 << 16
 	maxAttachmentName    = 255
 	maxManifestBytes     = 64 << 20

@@ -57,7 +57,7 @@ type purger struct {
 
 func (p *purger) step(now time.Time, level disk.Level) {
 	s := p.store
-	if p.shrinkWanted.Swap(false) || level > p.level {
+	if p.shrinkWanted.Swap(false) || level > p.level && p.shrinksAt(level) {
 		p.shrinking, p.shrinkUntil = wal.PurgeInactive(s.wal), now.Add(shrinkPatience)
 	}
 	p.level = level
@@ -81,6 +81,13 @@ func (p *purger) step(now time.Time, level disk.Level) {
 	if !p.quarantine.IsZero() && p.clearQuarantine(now) {
 		p.quarantine = time.Time{}
 	}
+}
+
+// shrinksAt reports whether the log shrinks when the disk reaches a level. New events take the space that it gives up
+// on a low disk. If the minimum is too small for a compaction, the log keeps that space until one asks for it.
+func (p *purger) shrinksAt(level disk.Level) bool {
+	_, least := p.store.disk.Free()
+	return level == disk.Full || least >= compactionSegments*p.store.opts.SegmentBytes
 }
 
 func (p *purger) erase(now time.Time) {

@@ -120,12 +120,15 @@ type finiteNode struct {
 	syncs atomic.Int64
 }
 
-func newFiniteNode(t *testing.T, groups uint16) *finiteNode {
+func newFiniteNode(t *testing.T, groups uint16, changes ...func(*Options)) *finiteNode {
 	n := &finiteNode{disk: &finiteDisk{FS: memdisk.New()}, count: groups}
 	n.disk.capacity.Store(scaledDisk)
 	n.cluster = newCluster(t, 1, func(o *Options) {
 		o.FS, o.SegmentBytes, o.SnapshotBytes = n.disk, scaledSegment, 2*scaledSegment
 		o.Synced = func(time.Duration) { n.syncs.Add(1) }
+		for _, change := range changes {
+			change(o)
+		}
 	})
 	n.testNode = n.nodes["node-1"]
 	n.openGroups()
@@ -230,6 +233,25 @@ func TestTheLogShrinksOnADiskThatHasNoRoomForItsCopies(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestTheLogKeepsRoomForACompactionIfTheMinimumDoesNot(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		const minimum, compaction = 35 * scaledMiB, 66 * scaledMiB
+		n := newFiniteNode(t, 3, func(o *Options) { o.MinFree = minimum })
+		n.load(256, scaledMiB/5, "x")
+		for range 2 { // events take any space that the log gives up
+			n.disk.leave(minimum - scaledMiB)
+			n.wantRest()
+		}
+
+		n.store.Shrink()
+		n.wantRest()
+
+		if got := n.disk.free(); got < compaction {
+			t.Errorf("got %d free bytes for a compaction, want at least %d", got, compaction)
+		}
+	})
 }
 
 func TestLargeLastEntriesStayWhileThereIsNoRoomToCopyThem(t *testing.T) {
