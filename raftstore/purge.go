@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -52,12 +53,15 @@ type purger struct {
 	erasing    *wal.Purge // nil if no erasure is running
 	rotated    time.Time  // when the log left the segments of that erasure; zero until then
 	quarantine time.Time  // files quarantined before this time are to be removed; zero if none are left
-	level      disk.Level // of the disk at the last step
+	level      disk.Level // for which the log has shrunk, as of the last step
 }
 
 func (p *purger) step(now time.Time, level disk.Level) {
 	s := p.store
-	if p.shrinkWanted.Swap(false) || level > p.level && p.shrinksAt(level) {
+	if level == disk.Low && !p.canSpareLog() {
+		level = disk.Enough
+	}
+	if p.shrinkWanted.Swap(false) || level > p.level {
 		p.shrinking, p.shrinkUntil = wal.PurgeInactive(s.wal), now.Add(shrinkPatience)
 	}
 	p.level = level
@@ -83,11 +87,17 @@ func (p *purger) step(now time.Time, level disk.Level) {
 	}
 }
 
-// shrinksAt reports whether the log shrinks when the disk reaches a level. New events take the space that it gives up
-// on a low disk. If the minimum is too small for a compaction, the log keeps that space until one asks for it.
-func (p *purger) shrinksAt(level disk.Level) bool {
-	_, least := p.store.disk.Free()
-	return level == disk.Full || least >= compactionSegments*p.store.opts.SegmentBytes
+// canSpareLog reports whether the log may shrink on a disk that is only low. If the minimum is too small for a
+// compaction, new events would take the room that one needs. In a group with other replicas, a follower cannot tell
+// which entries they lack, and the space that it gains would make it their leader.
+func (p *purger) canSpareLog() bool {
+	s := p.store
+	_, least := s.disk.Free()
+	mayBeShared := func(id uint16) bool {
+		g := s.running(id)
+		return g == nil || len(g.Replicas()) != 1
+	}
+	return least >= compactionSegments*s.opts.SegmentBytes && !slices.ContainsFunc(s.Groups(), mayBeShared)
 }
 
 func (p *purger) erase(now time.Time) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pushd/pushd/raftstore/disk"
 	"github.com/pushd/pushd/raftstore/disk/memdisk"
+	"github.com/pushd/pushd/raftstore/wal"
 )
 
 // These tests use a 64th of the default sizes.
@@ -250,6 +251,35 @@ func TestTheLogKeepsRoomForACompactionIfTheMinimumDoesNot(t *testing.T) {
 
 		if got := n.disk.free(); got < compaction {
 			t.Errorf("got %d free bytes for a compaction, want at least %d", got, compaction)
+		}
+	})
+}
+
+// The follower may become the leader, and a replica whose disk is as low has no room for a snapshot.
+func TestAFollowerOnALowDiskKeepsTheEntriesThatAnotherReplicaLacks(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		disks := map[string]*finiteDisk{}
+		c := newCluster(t, 3, func(o *Options) {
+			d := &finiteDisk{FS: memdisk.New()}
+			d.capacity.Store(scaledDisk)
+			disks[o.NodeID] = d
+			o.FS, o.SegmentBytes, o.SnapshotBytes = d, scaledSegment, 8*scaledSegment
+		})
+		c.openAll(0)
+		lead := c.leader(0)
+		others := slices.DeleteFunc(c.ids(), func(id string) bool { return id == lead.id })
+		c.stop(others[0])
+		for range 48 { // three segments
+			c.propose(0, strings.Repeat("x", scaledMiB))
+		}
+		follower := c.nodes[others[1]]
+		disks[follower.id].leave(scaledMinimum - scaledMiB)
+		time.Sleep(2 * shrinkPatience)
+
+		var first wal.Entry
+		err := follower.store.wal.Group(0).Get(1, &first)
+		if err != nil {
+			t.Errorf("reading the follower's first entry: %v", err)
 		}
 	})
 }
