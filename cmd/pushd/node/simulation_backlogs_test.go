@@ -45,6 +45,35 @@ func TestDisksSurviveStuckReaders(t *testing.T) {
 	}
 }
 
+// TestAFollowerThatMissesABatchNeedsNoSecondCopy has the disks end their segments at different events, so a snapshot would
+// share few files with the follower, and would not fit beside its backlog.
+func TestAFollowerThatMissesABatchNeedsNoSecondCopy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the backlog costs seconds of CPU")
+	}
+	const eventBytes, backlogBytes = 64 << 10, 22 * mib
+	onVolumes(t, 1, []int64{80 * mib, 80 * mib, 80 * mib}, func(c *finiteCluster) {
+		follower := (c.leader() + 1) % simFounders
+		small := c.volumes[follower]
+		small.change(func() { small.size = 40 * mib })
+		stuck := c.addReader(pausedWebhook, "stuck")
+		c.must(c.offer(stuck.prefix, 0, backlogBytes/eventBytes, eventBytes))
+		time.Sleep(spaceWithin)
+
+		c.Crash(follower)
+		c.must(c.offer(stuck.prefix, 0, offerBytes/eventBytes, eventBytes))
+		for _, i := range c.up() {
+			group, _ := c.node(i).probe().Replica(0)
+			c.must(group.Snapshot())
+		}
+
+		c.stopFor(time.Minute) // a leader that keeps running would resend the batch from memory
+		if free, total := small.space(); free < total/10 {
+			t.Errorf("%s, want at least the minimum on each", c.describeSpace())
+		}
+	})
+}
+
 // backlogHistory is a cluster with a steady stream of events for each group of topics.
 type backlogHistory struct {
 	*finiteCluster

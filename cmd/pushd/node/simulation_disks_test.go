@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,7 +19,15 @@ import (
 	"github.com/pushd/pushd/raftstore/disk"
 )
 
-const mib = 1 << 20
+const (
+	mib = 1 << 20
+
+	offerBytes = mib / 2 // of one batch
+
+	// volumeSnapshotBytes makes a log keep four batches from before a snapshot, as the default keeps four of the largest
+	// entries. With less than one, a follower would need a snapshot whenever the scheduler delays it during a batch.
+	volumeSnapshotBytes = 16 * offerBytes
+)
 
 // volume is a disk of a finite size, which a node's files share with those of another program.
 type volume struct {
@@ -54,11 +63,12 @@ func (v *volume) leave(minimums float64) {
 	v.change(func() { v.foreign += free - int64(minimums*float64(total/10)) })
 }
 
+// bytesUnder returns the size of the files below a directory. Hard links share the size of their file.
 func bytesUnder(dir string) (bytes int64) {
 	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() { // files come and go meanwhile
 			if info, err := entry.Info(); err == nil {
-				bytes += info.Size()
+				bytes += info.Size() / max(1, int64(info.Sys().(*syscall.Stat_t).Nlink))
 			}
 		}
 		return nil
@@ -102,7 +112,7 @@ func onVolumes(t *testing.T, partitions int, sizes []int64, test func(*finiteClu
 		}
 		s.partitions, s.adjust = partitions, func(cfg *Config) {
 			store, v := cfg.network.store, byDir[cfg.DataDir]
-			cfg.SnapshotBytes, cfg.network.store = sizes[0]/64, func(o *raftstore.Options) {
+			cfg.SnapshotBytes, cfg.network.store = volumeSnapshotBytes, func(o *raftstore.Options) {
 				store(o)
 				o.FS = volumeFS{o.FS, v}
 			}
@@ -192,7 +202,7 @@ func (c *finiteCluster) warnings() string {
 func (c *finiteCluster) offer(prefix string, topics, events, bytes int) (refusal error) {
 	data := []byte(strings.Repeat("x", bytes))
 	for events > 0 {
-		batch := make([]protocol.Publish, min(events, 1000, max(1, mib/2/bytes)))
+		batch := make([]protocol.Publish, min(events, 1000, max(1, offerBytes/bytes)))
 		for i := range batch {
 			c.serial++
 			topic := c.serial
@@ -202,7 +212,8 @@ func (c *finiteCluster) offer(prefix string, topics, events, bytes int) (refusal
 			batch[i].Event = protocol.Event{Topic: fmt.Sprint(prefix, ".", topic), ID: fmt.Sprint(c.serial), ContentType: "text/plain", Data: data}
 		}
 		began := time.Now()
-		results := c.node(c.chance.IntN(simFounders)).broker.PublishBatch(c.Context(), batch)
+		up := c.up()
+		results := c.node(up[c.chance.IntN(len(up))]).broker.PublishBatch(c.Context(), batch)
 		c.slowest = max(c.slowest, time.Since(began))
 		for i, r := range results {
 			if r.Err != nil {
