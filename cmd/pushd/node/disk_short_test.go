@@ -161,10 +161,8 @@ func TestTheRemediesForABacklogFreeFullDisks(t *testing.T) {
 					r := c.addReader(kind, "a")
 					c.must(c.offer(r.prefix, 100, largeEvents, largeEvent))
 					time.Sleep(spaceWithin)
-					for range 2 { // the log gives up its space the first time
-						c.leave(0.6)
-						time.Sleep(spaceWithin)
-					}
+					c.leave(0.6)
+					time.Sleep(spaceWithin)
 					if c.wantOffer("other", protocol.DiskFull); !c.isNamedAsLargest(r) || !strings.Contains(c.warnings(), remedy) {
 						c.Errorf("got the warnings %q, want the reader and that remedy", c.warnings())
 					}
