@@ -40,6 +40,9 @@ func (h *turnoverHistory) budget() writes {
 	}
 	if p.isMixed() { // events that outlive their segment are copied out of it, and again at each doubling by a merge
 		outliving := published * int64(p.lasting+p.longer+jobsPercent) / 100
+		if p.stalled != "" { // a job that is dropped lives on as a dead letter
+			outliving += published * jobsPercent / 100
+		}
 		b.copied += min(6*outliving, published*2/3)
 	}
 	if p.fault != "none" { // a node starts without spare segments, and may receive the partitions' files
