@@ -159,9 +159,10 @@ export class PlainWriter {
       if (err?.code !== "offset_mismatch") throw err;
       const last = await lastPage(client, topic, (page) => page.up_to_date).catch((cause) => void console.error(cause));
       const restart = last && await findRestart(client, topic).catch((cause) => void console.error(cause));
-      const own = restart === 0 && last?.events[0]?.epoch === this.epoch; // otherwise the text may be another writer's
-      if (restart) console.error(`pushd: the stream ${topic} failed:`, restartedError(topic));
-      else await endStream(client, topic, own ? outcome : "failed");
+      const event = last?.events[0];
+      const deleted = last && (event ? event.epoch !== this.epoch : err.lastOffset === 0); // expired events leave their offset
+      if (restart || deleted) console.error(`pushd: the stream ${topic} failed:`, restart ? restartedError(topic) : this.disturbedError());
+      if (!restart) await endStream(client, topic, restart === 0 && !deleted ? outcome : "failed"); // the text may be another writer's
     }
   }
 
@@ -174,6 +175,8 @@ export class PlainWriter {
   }
 
   existsError() { return new PushdError("stream_exists", `the stream ${this.topic} already exists`, 409); }
+
+  disturbedError() { return new PushdError("stream_failed", `the stream ${this.topic} was deleted or has a second writer`, 409); }
 }
 
 /**
@@ -269,8 +272,6 @@ export class RestartingWriter extends PlainWriter {
       throw this.disturbedError();
     }
   }
-
-  disturbedError() { return new PushdError("stream_failed", `the stream ${this.topic} was deleted or has a second writer`, 409); }
 
   async checkRestart() {
     if (await lastRestart(this.client, this.topic) > this.restart) throw restartedError(this.topic);

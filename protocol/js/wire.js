@@ -21,6 +21,8 @@ export class PushdError extends Error {
   stalled = false; // a WebSocket has timed out
   /** @internal */
   timedOut = false; // an HTTP request has
+  /** @internal */
+  lastOffset = 0; // of the topic, after offset_mismatch
 
   /** @param {string} code @param {string} message */
   constructor(code, message, status = 0, retryAfterMs = 0) {
@@ -175,6 +177,7 @@ export async function responseError(r, base) {
   const coded = typeof p.code === "string";
   const err = new PushdError(coded ? p.code : "http_" + r.status, p.detail ?? `${base} returned ${r.status} ${r.statusText}`, r.status, waitMs);
   err.fromProxy = !coded || !p.detail;
+  err.lastOffset = p.expected ?? 0;
   return err;
 }
 

@@ -55,6 +55,7 @@ export declare class PlainWriter {
     endUnlessReplaced(outcome: string): Promise<void>;
     stopped(): Promise<void>;
     existsError(): PushdError;
+    disturbedError(): PushdError;
 }
 /**
  * Writes one attempt, which replaces the earlier ones, and leaves the topic open if it fails. Every request is conditional
@@ -75,7 +76,6 @@ export declare class RestartingWriter extends PlainWriter {
     send(signal: AbortSignal): Promise<void>;
     /** Explains the refusal of a conditional request. @param {Promise<Published>} request @returns {Promise<Published>} */
     fenced(request: Promise<Published>): Promise<Published>;
-    disturbedError(): PushdError;
     checkRestart(): Promise<void>;
     /** Of a topic that has ended. An end that has expired counts as a failure. @returns {Promise<"complete"|"stopped"|"failed">} */
     outcome(): Promise<"complete" | "stopped" | "failed">;

@@ -168,7 +168,9 @@ def refusal(url: str, response: Response) -> Error:
 def read_problem(problem: Any, status: int, retry_after: float = 0) -> Error:
     """Reads a problem document, or an error in a list of results."""
     retry_after = problem.get("retry_after_ms", 0) / 1000 or retry_after
-    return Error(problem["code"], problem.get("detail") or problem.get("message", ""), status, retry_after)
+    error = Error(problem["code"], problem.get("detail") or problem.get("message", ""), status, retry_after)
+    error._last_offset = problem.get("expected", 0)
+    return error
 
 
 def backoff(error: Error, failures: int, nodes: int) -> float:

@@ -12,6 +12,8 @@ class Error(Exception):
     status is the HTTP status, or 0 without a response. retry_after is the wait in seconds that the node asked for.
     """
 
+    _last_offset = 0  # of the topic, after offset_mismatch
+
     def __init__(self, code: str, detail: str, status: int = 0, retry_after: float = 0) -> None:
         super().__init__(code, detail)
         self.code = code

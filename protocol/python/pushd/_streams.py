@@ -140,13 +140,14 @@ class Outbox:
                 return restarted(self.topic)
         return self._disturbed()
 
-    def _replaced(self) -> Steps[bool]:
-        """Without a later restart, it raises if the topic was deleted."""
+    def _replaced(self, last_offset: int = 0) -> Steps[bool]:
+        """Without a later restart, it raises if the topic was deleted. Expired events leave a last_offset."""
         last, _ = yield from last_event(self._cluster, self.topic, known=lambda _: False)  # from a current replica
         restart, _ = yield from last_restart(self._cluster, self.topic)
         if restart and restart.offset > self._first:
             return True
-        if not last or last.epoch != self._epoch:
+        deleted = last.epoch != self._epoch if last else last_offset == 0
+        if deleted:
             raise self._disturbed()
         return False
 
@@ -188,8 +189,9 @@ class Outbox:
         except Error as error:
             if error.code != "offset_mismatch":
                 raise
+            last_offset = error._last_offset
         try:
-            replaced = yield from self._replaced()
+            replaced = yield from self._replaced(last_offset)
         except Error:  # the text may be another writer's
             ended = yield from _calls.end(self._cluster, self.topic, "failed")
             return ended if outcome == "failed" else self._disturbed()

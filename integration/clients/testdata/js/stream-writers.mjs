@@ -114,7 +114,28 @@ test("a plain writer does not complete a new topic of the same name", async () =
   await store(stream.topic, [{ type: "start" }, { data: "Do " }, { data: "delete" }]);
   plain.out.close();
   await plain.writing;
+  assertLogged(/was deleted/);
   assert.deepEqual(await follow(stream.topic).ended(), { text: "Do delete", error: "stream_failed" });
+});
+
+test("a plain writer fails a topic that was deleted after its last chunk", async () => {
+  const stream = newStream(), plain = await deafAttempt(stream, { restart: false });
+  await client.request("/v1/topics/" + stream.topic, { method: "DELETE" });
+  plain.out.close();
+  await plain.writing;
+  assertLogged(/was deleted/);
+  assert.deepEqual(await stored(stream.topic), ["failed"]);
+});
+
+test("a plain writer completes a topic whose events have expired, with another publisher's", async () => {
+  const stream = newStream(), plain = await deafAttempt(stream, { restart: false });
+  await client.publish(stream.topic, "search", { type: "tool_call" });
+  await client.request("/v1/policies/" + stream.topic, { method: "PUT", body: JSON.stringify({ max_age: "1s" }), headers: { "Content-Type": "application/json" } });
+  await until(async () => (await stored(stream.topic)).length === 0);
+  await client.request("/v1/policies/" + stream.topic, { method: "DELETE" });
+  plain.out.close();
+  await plain.writing;
+  assert.equal((await stored(stream.topic)).at(-1), "complete");
 });
 
 test("a plain writer that cannot look for a restart fails a topic that has one", async () => {

@@ -267,6 +267,21 @@ class Races(RestartCase):
         result = await self.race(END, delayed_request(recreate), restart=False)
         self.assertEqual((result, await text_of(self.read())), ("stream_failed", ("Do delete", "stream_failed")))
 
+    async def test_a_plain_writer_tells_a_deleted_topic_from_one_whose_events_have_expired(self) -> None:
+        async def delete() -> None:
+            await self.pushd.request(f"/v1/topics/{self.topic}", method="DELETE")
+
+        async def expire() -> None:
+            await self.pushd.publish(self.topic, "search", type="tool_call")
+            await self.pushd.request(f"/v1/policies/{self.topic}", method="PUT", body={"max_age": "1s"})
+            while await self.stored():
+                await asyncio.sleep(0.05)
+            await self.pushd.request(f"/v1/policies/{self.topic}", method="DELETE")
+
+        for meanwhile, want, end in (delete, "stream_failed", "failed"), (expire, "complete", "complete"):
+            result = await self.race(END, delayed_request(meanwhile), restart=False)
+            self.assertEqual((result, (await self.stored())[-1]), (want, end))
+
 
 class Reader(RestartCase):
     async def test_the_shared_vectors(self) -> None:
