@@ -3,6 +3,7 @@ package peers
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
 
@@ -41,12 +43,7 @@ func measureAging(b *testing.B) {
 	var filled atomic.Int64
 	must(b, store.keep(b.Context(), accounts))
 	must(b, storedAccounts.run(b.Context(), store, &filled, func() bool { return filled.Load() >= agingAccounts }))
-	work.start(func(stop func() bool) error {
-		for deleteAccounts(b.Context(), store, stop) != nil && !stop() { // a deletion can fail during an election
-			<-time.After(10 * time.Second)
-		}
-		return nil
-	})
+	work.start(func(stop func() bool) error { return deleteAccounts(b.Context(), retryingStore{store}, stop) })
 	for i, l := range loads {
 		l.rate = agingRate
 		c.follow(l, &received[i])
@@ -68,6 +65,24 @@ func measureAging(b *testing.B) {
 		heads := []string{"Minutes", "bytes written per byte of payload", "peak MiB on disk", "peak MiB resident"}
 		footer := fmt.Sprintf("\nPer node. One run, in which all %s events arrived once.\n", thousands(int(stored[0].Load()+stored[1].Load())))
 		writeSection(b, agingSection, markdownTable(heads, rows)+footer)
+	}
+}
+
+// retryingStore repeats a deletion, which can fail during an election.
+type retryingStore struct{ pushdStore }
+
+func (s retryingStore) remove(ctx context.Context, topic string) error {
+	deadline := time.Now().Add(time.Minute)
+	for {
+		err := s.pushdStore.remove(ctx, topic)
+		problem, ok := errors.AsType[*protocol.Error](err)
+		if ok && problem.Code == protocol.NoSuchTopic { // the response to an earlier attempt was lost
+			return nil
+		}
+		if err == nil || time.Now().After(deadline) {
+			return err
+		}
+		<-time.After(time.Second)
 	}
 }
 
