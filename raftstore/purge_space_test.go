@@ -306,6 +306,36 @@ func TestLargeLastEntriesStayWhileThereIsNoRoomToCopyThem(t *testing.T) {
 	}
 }
 
+func TestOnlySmallLastEntriesAreCopiedIntoTheLastHalfSegment(t *testing.T) {
+	for name, c := range map[string]struct{ size, segments int }{
+		"small": {100, 1},
+		"large": {2 * scaledMiB, 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				n := newFiniteNode(t, 4, func(o *Options) { o.MinFree = 8 * scaledMiB })
+				n.load(1, c.size, "x")
+				busy := func() { n.propose(0, strings.Repeat("y", scaledMiB)) }
+				for n.store.Stats().Segments < 5 {
+					busy()
+				}
+				n.disk.Lose(filepath.Join(n.dir, "reserve.bin"))
+				n.disk.leave(12 * scaledMiB) // too little for another segment
+				for range 8 {
+					busy()
+				}
+
+				n.disk.leave(scaledMiB)
+				n.wantRest()
+
+				if got := n.store.Stats().Segments; got != c.segments {
+					t.Errorf("the log has %d segments, want %d", got, c.segments)
+				}
+			})
+		})
+	}
+}
+
 func TestAnErasureNeedsLessRoomThanTheEntriesThatItMoves(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		n := newFiniteNode(t, 64)

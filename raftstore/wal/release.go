@@ -59,6 +59,7 @@ func (w *Log) copyLimit() int64 {
 
 // room returns the bytes that copies may add to the log: those left in its files and in the segments that fit on the
 // disk. Half a segment is held back for votes, deletions and a frame that does not fit at the end of a segment.
+// Small copies may use that too, or one idle group's last entry would keep every segment.
 func (w *Log) room() int64 {
 	w.mu.Lock()
 	room := w.unwritten - w.queued
@@ -71,7 +72,8 @@ func (w *Log) room() int64 {
 		return math.MaxInt64
 	}
 	held := w.segmentBytes / 2
-	return room + (free-held)/w.segmentBytes*w.segmentBytes - held
+	room += (free - held) / w.segmentBytes * w.segmentBytes
+	return max(room-held, room/smallCopyPart)
 }
 
 // uncovered returns the bytes of all groups' entries that no snapshot covers.
