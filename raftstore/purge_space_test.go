@@ -219,7 +219,11 @@ var purges = map[string]func(n *finiteNode){
 }
 
 func TestTheLogShrinksOnADiskThatHasNoRoomForItsCopies(t *testing.T) {
-	for _, groups := range []uint16{3, 24, 64} {
+	counts := []uint16{3, 24, 64}
+	if testing.Short() {
+		counts = []uint16{64}
+	}
+	for _, groups := range counts {
 		for name, purge := range purges {
 			t.Run(fmt.Sprint(groups, " groups/", name), func(t *testing.T) {
 				inVirtualTime(t, func(t *testing.T) {

@@ -12,8 +12,11 @@ const agreementSteps = 200 // of one history
 
 // TestReplicasOfOneLogAgree plays random histories on [twins]. PUSHD_SEED sets the first, and PUSHD_HISTORIES their number.
 func TestReplicasOfOneLogAgree(t *testing.T) {
-	first := numberFromEnv(t, "PUSHD_SEED", 1)
-	for seed := first; seed < first+numberFromEnv(t, "PUSHD_HISTORIES", 40) && !t.Failed(); seed++ {
+	first, histories := numberFromEnv(t, "PUSHD_SEED", 1), uint64(40)
+	if testing.Short() {
+		histories = 10
+	}
+	for seed := first; seed < first+numberFromEnv(t, "PUSHD_HISTORIES", histories) && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			h := newHistory(t, seed)
 			for range agreementSteps {

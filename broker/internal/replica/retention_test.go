@@ -47,7 +47,11 @@ func TestApplyLeavesAWidePolicyChangeToTheBackground(t *testing.T) {
 
 func TestDeferredEnforcementRetainsTheSameEvents(t *testing.T) {
 	const n = 3 * enforceChunk
-	for seed := range uint64(4) {
+	seeds := uint64(4)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		run := func(eager bool) []protocol.TopicInfo {
 			f, chance := newFixture(t), rand.New(rand.NewPCG(seed, 9))
 			for step := range 24 {

@@ -71,6 +71,9 @@ func TestAnEventCrossesZonesInLittleMoreThanTheMinimum(t *testing.T) {
 		most              float64 // times leastPath
 	}{{20, 10, 1.05}, {1000, 2000, 1.7}} {
 		t.Run(fmt.Sprint(load.perSecond, " per second"), func(t *testing.T) {
+			if testing.Short() && load.events > 100 {
+				t.Skip("-short measures only the light load")
+			}
 			acrossZones(t, func(f *fleet) {
 				ratio := float64(f.medianPath(load.events, load.perSecond)) / float64(leastPath)
 				f.Logf("the median is %.2f times the minimum", ratio)
