@@ -310,14 +310,17 @@ func TestLargeLastEntriesStayWhileThereIsNoRoomToCopyThem(t *testing.T) {
 	}
 }
 
-func TestOnlySmallLastEntriesAreCopiedIntoTheLastHalfSegment(t *testing.T) {
-	for name, c := range map[string]struct{ size, segments int }{
-		"small": {100, 1},
-		"large": {2 * scaledMiB, 5},
+func TestOnlyCopiesThatEmptyASegmentUseTheLastHalfSegment(t *testing.T) {
+	for name, c := range map[string]struct{ size, segments, stored int }{
+		"small last entries":               {100, 1, 3},
+		"large ones that fit together":     {3 * scaledMiB / 2, 1, 3},
+		"large ones of which only two fit": {5 * scaledMiB / 2, 5, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
 				n := newFiniteNode(t, 4, func(o *Options) { o.MinFree = 8 * scaledMiB })
+				n.load(1, 1, "a")
+				time.Sleep(keepEvery) // a new leader's barrier would otherwise become a last entry
 				n.load(1, c.size, "x")
 				busy := func() { n.propose(0, strings.Repeat("y", scaledMiB)) }
 				for n.store.Stats().Segments < 5 {
@@ -332,8 +335,12 @@ func TestOnlySmallLastEntriesAreCopiedIntoTheLastHalfSegment(t *testing.T) {
 				n.disk.leave(scaledMiB)
 				n.wantRest()
 
-				if got := n.store.Stats().Segments; got != c.segments {
-					t.Errorf("the log has %d segments, want %d", got, c.segments)
+				stored := 0
+				for _, name := range n.disk.Files() {
+					stored += bytes.Count(n.disk.Bytes(name), bytes.Repeat([]byte("x"), c.size))
+				}
+				if got := n.store.Stats().Segments; got != c.segments || stored != c.stored {
+					t.Errorf("got %d segments with %d of the first entries, want %d with %d", got, stored, c.segments, c.stored)
 				}
 			})
 		})

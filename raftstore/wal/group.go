@@ -159,7 +159,7 @@ func (l *GroupLog) cutPrefix(index uint64) {
 
 func (l *GroupLog) forget(index uint64, r *ref) {
 	if r.segment != nil {
-		r.segment.live.Add(-1)
+		r.segment.removeEntry(r.size)
 	}
 	if index > l.snapshot {
 		l.fresh -= r.size
@@ -317,9 +317,9 @@ func (l *GroupLog) read(index uint64, r ref, out *Entry) error {
 func (l *GroupLog) place(p placement, s *segment) {
 	if r, ok := l.at(p.index); ok && r.lsn == p.lsn {
 		if r.segment != nil {
-			r.segment.live.Add(-1)
+			r.segment.removeEntry(r.size)
 		}
-		s.live.Add(1)
+		s.addEntry(r.size)
 		at := &l.refs[p.index-l.first]
 		at.segment, at.offset = s, p.offset
 	}

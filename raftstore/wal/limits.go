@@ -15,7 +15,7 @@ const (
 	trailingPerCopy  = 8        // nor is more copied than this part of [Options.TrailingBytes]
 	copiedPart       = 2        // in a crowded or shrinking log, the groups share this part of a segment for their copies,
 	sparsePart       = 4        // unless the entries that no snapshot covers fill at most this part of the log
-	smallCopyPart    = 8        // a copy of at most this part of the log's room may use the room that is held back
+	lastRoomPart     = 8        // even copies that empty a segment leave this part of the log's room
 	tailBytes        = 4 << 20  // newest entries of a group that are kept in memory
 	nodeTailBytes    = 64 << 20
 	pressedTailBytes = 256 << 10       // the same when all groups have more than nodeTailBytes

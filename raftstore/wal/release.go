@@ -22,7 +22,7 @@ func (l *GroupLog) release(oldest *segment, shrinking bool) (needSnapshot bool) 
 		}
 	}
 	l.mu.Unlock()
-	if size > 0 && (!l.wal.worthCopying(uncovered, shrinking) || size > l.wal.room()) {
+	if size > 0 && (!l.wal.worthCopying(uncovered, shrinking) || !l.wal.mayCopy(size, oldest)) {
 		return uncovered > 0
 	}
 	for _, index := range rest {
@@ -57,10 +57,17 @@ func (w *Log) copyLimit() int64 {
 	return min(copyForwardBytes, w.trailing/trailingPerCopy)
 }
 
-// room returns the bytes that copies may add to the log: those left in its files and in the segments that fit on the
-// disk. Half a segment is held back for votes, deletions and a frame that does not fit at the end of a segment.
-// Small copies may use that too, or one idle group's last entry would keep every segment.
-func (w *Log) room() int64 {
+// mayCopy reports whether the log has room for so many bytes out of a segment. Half a segment is held back for votes,
+// deletions and a frame that does not fit at the end of a segment. Copies may use most of that if all the segment's
+// entries fit into it, since the segment then becomes free.
+func (w *Log) mayCopy(size int64, from *segment) bool {
+	held := w.segmentBytes / 2
+	room := w.room(held)
+	return size <= room-held || from.liveBytes.Load() <= min(held, room-room/lastRoomPart)
+}
+
+// room returns the bytes left in the log's files, and in the segments that fit on the disk beside a margin.
+func (w *Log) room(margin int64) int64 {
 	w.mu.Lock()
 	room := w.unwritten - w.queued
 	if w.pool.made.Load() > w.segments[len(w.segments)-1].number {
@@ -71,9 +78,7 @@ func (w *Log) room() int64 {
 	if least == 0 {
 		return math.MaxInt64
 	}
-	held := w.segmentBytes / 2
-	room += (free - held) / w.segmentBytes * w.segmentBytes
-	return max(room-held, room/smallCopyPart)
+	return room + (free-margin)/w.segmentBytes*w.segmentBytes
 }
 
 // uncovered returns the bytes of all groups' entries that no snapshot covers.

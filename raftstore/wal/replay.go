@@ -246,14 +246,14 @@ func (l *GroupLog) replayEntry(s *segment, at int64, rec record) error {
 		l.makeRoom(e.Index)
 		l.refs = append(l.refs, place)
 		l.fresh += place.size
-		s.live.Add(1)
+		s.addEntry(place.size)
 		return nil
 	}
 	if old, ok := l.at(e.Index); ok && (old.segment == nil || old.term == e.Term) {
 		if old.segment != nil {
-			old.segment.live.Add(-1)
+			old.segment.removeEntry(old.size)
 		}
-		s.live.Add(1)
+		s.addEntry(place.size)
 		l.fresh += place.size - old.size
 		l.refs[e.Index-l.first] = place
 	}

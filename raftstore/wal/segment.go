@@ -36,6 +36,18 @@ type segment struct {
 	freeAt uint64       // owned by the writer: the segment may be freed once this frame is durable; 0 while it holds entries
 
 	recycled bool // the file has bytes of an earlier segment; known only for segments made since Open
+
+	liveBytes atomic.Int64 // of the records of the live entries
+}
+
+func (s *segment) addEntry(size int64) {
+	s.live.Add(1)
+	s.liveBytes.Add(size)
+}
+
+func (s *segment) removeEntry(size int64) {
+	s.liveBytes.Add(-size)
+	s.live.Add(-1)
 }
 
 func segmentName(number uint64) string { return fmt.Sprintf("%016x%s", number, segmentSuffix) }
