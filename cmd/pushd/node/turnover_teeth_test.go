@@ -20,7 +20,7 @@ var housekeepingBugs = []struct {
 		{"raftstore/wal/release.go", "if index > l.snapshot {", "if true {"},
 	}},
 	{"a purge copies the log onto a full disk", "no space left", []sourceEdit{
-		{"raftstore/wal/release.go", " || size > l.wal.room()", ""},
+		{"raftstore/wal/release.go", " || !l.wal.mayCopy(size, oldest)", ""},
 		{"raftstore/wal/release.go", " && !shrinking", ""},
 		{"raftstore/wal/purge.go", "for _, s := range p.remaining() {", "for _, s := range p.remaining()[:min(1, len(p.remaining()))] {"},
 		{"raftstore/wal/purge.go", "return l.release(s, p.shrinks) }", "return p.Release(l) }"},
