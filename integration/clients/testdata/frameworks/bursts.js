@@ -1,11 +1,30 @@
 // Checks in a browser that the hooks take bursts of events in a few renders, and lose none.
 import { Client } from "@pushd/client";
 import { useEvents, useLiveState } from "@pushd/client/react";
-import { StrictMode, createElement as h, useEffect, useLayoutEffect, useState, useSyncExternalStore } from "react";
-import { mount, pause, publishAll, range, unmountAll, until } from "./page.js";
+import { Profiler, StrictMode, createElement as h, useEffect, useLayoutEffect, useState, useSyncExternalStore } from "react";
+import { mount as mountRoot, pause, publishAll, range, unmountAll, until } from "./page.js";
 
 const BURST = range(600), logged = [];
-console.error = (...what) => logged.push(what.join(" "));
+
+// React's development build warns after 50 commits in a row whose effects set state, even across tasks. Echo gets that
+// warning with useState too, depending on how messages arrive. The hooks bound the commits within a task, so countCommit
+// replaces the warning. The error that React throws has another text, and is logged.
+const UPDATE_DEPTH = 50, EFFECT_WARNING = "This can happen when a component calls setState inside useEffect";
+console.error = (...what) => {
+  const line = what.join(" ");
+  if (!line.includes(EFFECT_WARNING)) logged.push(line);
+};
+
+let commitsInTask = 0;
+
+function countCommit(_, phase) {
+  if (phase === "nested-update") return; // an effect's, which belongs to the commit before it
+  if (commitsInTask === 0) nextMessage().then(() => { commitsInTask = 0; });
+  commitsInTask++;
+  if (commitsInTask > UPDATE_DEPTH) logged.push("Maximum update depth exceeded within one task");
+}
+
+const mount = (element) => mountRoot(h(Profiler, { id: "page", onRender: countCommit }, element));
 
 function same(got, want) {
   if (JSON.stringify(got) !== JSON.stringify(want)) throw new Error(`got ${JSON.stringify(got)}, want ${JSON.stringify(want)}`);
@@ -116,6 +135,10 @@ const scenarios = {
 /** Follows the messages that were posted earlier, as a timer need not. */
 async function nextTask() {
   await pause(0);
+  await nextMessage();
+}
+
+async function nextMessage() {
   const { port1, port2 } = new MessageChannel();
   port2.postMessage(null);
   await new Promise((resolve) => { port1.onmessage = resolve; });
