@@ -7,22 +7,26 @@ import { mount as mountRoot, pause, publishAll, range, unmountAll, until } from 
 const BURST = range(600), logged = [];
 
 // React's development build warns after 50 commits in a row whose effects set state, even across tasks. Echo gets that
-// warning with useState too, depending on how messages arrive. The hooks bound the commits within a task, so countCommit
-// replaces the warning. The error that React throws has another text, and is logged.
-const UPDATE_DEPTH = 50, EFFECT_WARNING = "This can happen when a component calls setState inside useEffect";
+// warning with useState too, depending on how messages arrive. Two checks replace the warning: countCommit bounds the
+// commits within a task, and commitsEnd finds a loop across tasks. The error that React throws has another text, and is logged.
+const EFFECT_WARNING = "This can happen when a component calls setState inside useEffect";
 console.error = (...what) => {
   const line = what.join(" ");
   if (!line.includes(EFFECT_WARNING)) logged.push(line);
 };
 
-let commitsInTask = 0;
+const MAX_COMMITS_IN_TASK = 40; // of the 50 that React allows, the hooks leave some to the application
+const QUIET_POLLS = 5;
+let commitsInTask = 0, pollsSinceCommit = 0;
 
-function countCommit(_, phase) {
-  if (phase === "nested-update") return; // an effect's, which belongs to the commit before it
+function countCommit() {
+  pollsSinceCommit = 0;
   if (commitsInTask === 0) nextMessage().then(() => { commitsInTask = 0; });
   commitsInTask++;
-  if (commitsInTask > UPDATE_DEPTH) logged.push("Maximum update depth exceeded within one task");
+  if (commitsInTask > MAX_COMMITS_IN_TASK) logged.push("Maximum update depth exceeded within one task");
 }
+
+const commitsEnd = () => until(() => pollsSinceCommit++ >= QUIET_POLLS);
 
 const mount = (element) => mountRoot(h(Profiler, { id: "page", onRender: countCommit }, element));
 
@@ -151,6 +155,7 @@ export async function check(name, url) {
   const client = new Client({ url });
   try {
     await scenarios[name](client, crypto.randomUUID());
+    await commitsEnd();
     return [...new Set(logged)].join("\n");
   } finally {
     unmountAll();
