@@ -15,7 +15,7 @@ console.error = (...what) => {
   if (!line.includes(EFFECT_WARNING)) logged.push(line);
 };
 
-const MAX_COMMITS_IN_TASK = 40; // of the 50 that React allows, the hooks leave some to the application
+const MAX_COMMITS_IN_TASK = 40; // above the 26 that the hooks reach with Echo, and below the 50 that React allows
 const QUIET_POLLS = 5;
 let commitsInTask = 0, pollsSinceCommit = 0;
 
@@ -108,6 +108,7 @@ const scenarios = {
     const view = mount([h(Last, { key: 1, client, topic, onEvent }), h(Counter, { key: 2 })]);
     await until(() => view.textContent.startsWith("599"));
     same(heard, BURST);
+    await commitsEnd();
     same(logged.splice(0).filter((line) => !line.includes("Maximum update depth")), []);
   },
 
