@@ -33,7 +33,7 @@ type figures struct {
 // in ten has more partitions and lasts longer. One in four runs on an aged cluster.
 // Every other one misses index pages.
 // One in six splits its partitions, or every one with PUSHD_SPLITS=1, and then ends one fault after its last split.
-// Beyond the seeds of make ci, one in seven has bursts of jobs above the default retention; with PUSHD_BURSTS=1 all do.
+// Beyond the seeds of make release-check, one in seven has bursts of jobs above the default retention; with PUSHD_BURSTS=1 all do.
 // Bursts with missed pages can take minutes: each miss repeats a step that reads thousands of open events.
 func TestClustersSurviveWhatHappensToThem(t *testing.T) {
 	seeds, first := 20, number("PUSHD_SEED", 1)

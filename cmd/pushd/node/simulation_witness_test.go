@@ -14,7 +14,7 @@ import (
 const (
 	witnessHost     = "10.0.1.2" // which no fault touches
 	witnessEndpoint = witnessHost + ":80"
-	ciSeeds         = 40 // make ci plays these, so they leave out the costly clients
+	ciSeeds         = 40 // make release-check plays these, so they leave out the costly clients
 )
 
 // requireKeys makes the nodes that start from now on accept only the witness's keys.
