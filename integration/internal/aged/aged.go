@@ -301,10 +301,11 @@ func (a *History) WantWhole(nodes []*harness.Process, r *harness.Receiver) {
 	}
 }
 
-// waitAgedFiles waits until a partition has a snapshot and a compacted segment.
+// waitAgedFiles waits until a partition has a snapshot and a compacted segment. Since 0.12.0, a roomy disk keeps that
+// much garbage until the deleted topic is erased.
 func waitAgedFiles(p *harness.Process) {
 	p.T.Helper()
-	p.Wait("a partition snapshot and a compacted segment", func() error {
+	p.WaitUpTo(2*time.Minute, "a partition snapshot and a compacted segment", func() error {
 		if len(p.Files("raft/*/*.snapshot")) < 2 || len(p.Files("part/*/*-*.seg")) == 0 {
 			return fmt.Errorf("got files %v", p.Files("*/*/*"))
 		}
