@@ -30,6 +30,7 @@ type attachmentReceiver struct {
 	snapshots *snapshotStore
 	held      func(name string) string
 	aside     func(name string) (string, error) // returns a path in the quarantine
+	room      func(bytes int) error             // returns an error if the disk is too full for a write
 
 	now     Attachment
 	file    disk.File // nil between attachments, and while nothing of this one is written
@@ -113,8 +114,19 @@ func (x *attachmentReceiver) takeHeld() error {
 	if err := x.create(); err != nil {
 		return err
 	}
-	x.have, err = io.Copy(struct{ io.Writer }{x.file}, io.NewSectionReader(in, 0, min(size, x.now.Size)))
+	_, err = io.Copy(writerFunc(x.write), io.NewSectionReader(in, 0, min(size, x.now.Size)))
 	return cmp.Or(err, x.close())
+}
+
+// write adds bytes to the open file, unless the disk is full.
+func (x *attachmentReceiver) write(data []byte) (int, error) {
+	err := x.room(len(data))
+	if err != nil {
+		return 0, err
+	}
+	n, err := x.file.WriteAt(data, x.have)
+	x.have += int64(n)
+	return n, err
 }
 
 // create begins with an empty file. The state machine's file stays as it is.
@@ -147,10 +159,10 @@ func (x *attachmentReceiver) chunk(at int64, data []byte) error {
 	if at+int64(len(data)) > x.now.Size {
 		return fmt.Errorf("%w: more than %d bytes", errFrame, x.now.Size)
 	}
-	if _, err := x.file.WriteAt(data, at); err != nil {
+	_, err := x.write(data)
+	if err != nil {
 		return err
 	}
-	x.have += int64(len(data))
 	x.sum = crc32.Update(x.sum, crcTable, data)
 	return nil
 }

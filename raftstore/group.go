@@ -40,6 +40,9 @@ type Group struct {
 	quarantined   atomic.Pointer[error] // why the replica was quarantined
 	handovers     handovers
 
+	admitted atomic.Int64 // bytes of accepted commands that the log may not have yet
+	shortage atomic.Pointer[Shortage]
+
 	storesVote    atomic.Bool               // or a term: see [Group.isStalled]
 	keepsUntil    atomic.Pointer[time.Time] // see [Group.KeepLeading]
 	asideUntil    atomic.Pointer[time.Time] // see [Group.StandAside]
@@ -209,9 +212,11 @@ func (g *Group) Propose(ctx context.Context, data []byte) (any, error) {
 	if err := g.failure(); err != nil {
 		return nil, err
 	}
-	if err := g.store.admit(g.machine.sm, data); err != nil {
+	err := g.admit(data)
+	if err != nil {
 		return nil, err
 	}
+	defer g.admitted.Add(-int64(len(data)))
 	if !g.IsLeader() { // hashicorp/raft would refuse too, but if ctx ended first, the outcome would be unknown
 		return nil, ErrNotLeader
 	}
@@ -385,7 +390,8 @@ func (g *Group) receiveAttachments() (*attachmentReceiver, error) {
 		held = h.Held
 	}
 	aside := func(name string) (string, error) { return g.store.quarantined(groupDir(g.id) + "-" + name) }
-	return &attachmentReceiver{snapshots: g.snapshots, held: held, aside: aside, arrived: map[string]int64{}}, nil
+	room := func(bytes int) error { return g.store.checkRoom(int64(bytes), 0) }
+	return &attachmentReceiver{snapshots: g.snapshots, held: held, aside: aside, room: room, arrived: map[string]int64{}}, nil
 }
 
 func (g *Group) isFollower() bool { return g.started.Load() && g.raft.State() == raft.Follower }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/pushd/pushd/raftstore/disk"
 	"github.com/pushd/pushd/raftstore/wal"
 )
 
@@ -37,6 +36,8 @@ type inbound struct {
 	frame   peerFrame // its body is not kept
 	command any
 	answer  chan raft.RPCResponse
+
+	admitted int64 // its part of [Group.admitted]
 }
 
 func newGroupTransport(g *Group, incarnation uint32) *groupTransport {
@@ -108,20 +109,6 @@ func (p *groupTransport) DecodePeer(b []byte) raft.ServerAddress { return raft.S
 // SetHeartbeatHandler does nothing. The handler would change the state of hashicorp/raft outside its main loop, by
 // which committed data can diverge (hashicorp/raft#695).
 func (p *groupTransport) SetHeartbeatHandler(func(raft.RPC)) {}
-
-// hasCommand reports whether an append contains commands. Only these fill the disk: other entries are few and small.
-// admitAll returns an error if the disk is too full for one of the commands.
-func admitAll(g *Group, entries []*raft.Log) error {
-	for _, e := range entries {
-		if e.Type != raft.LogCommand {
-			continue
-		}
-		if err := g.store.admit(g.machine.sm, e.Data); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 func isHeartbeat(q *raft.AppendEntriesRequest) bool {
 	return len(q.Entries) == 0 && q.PrevLogEntry == 0
@@ -235,14 +222,15 @@ func parseRequest(f peerFrame, h raft.RPCHeader) (any, error) {
 
 // take queues a request. It never blocks, since it runs on the reader of a connection, which all groups share.
 func (p *groupTransport) take(in inbound, b *burst) error {
+	in.frame.body = nil
+	in.answer = make(chan raft.RPCResponse, 1)
 	q, isAppend := in.command.(*raft.AppendEntriesRequest)
-	if isAppend && len(q.Entries) > 0 && p.mux.disk.Refusal(disk.Full) != nil {
-		if err := admitAll(p.replica, q.Entries); err != nil {
+	if isAppend {
+		err := p.admitAppend(&in, q)
+		if err != nil {
 			return err
 		}
 	}
-	in.frame.body = nil
-	in.answer = make(chan raft.RPCResponse, 1)
 	if isAppend && isHeartbeat(q) && (b.take(p, in) || p.answerWhileBusy(in, q)) {
 		return nil
 	}
@@ -264,6 +252,7 @@ func (p *groupTransport) queue(in inbound) error {
 	case p.inbox <- in:
 		return nil
 	default:
+		p.replica.admitted.Add(-in.admitted)
 		return fmt.Errorf("group %d has %d requests waiting", p.group, maxGroupInbox)
 	}
 }
@@ -363,6 +352,7 @@ func (p *groupTransport) reply() {
 		case in := <-p.answering:
 			select {
 			case r := <-in.answer:
+				p.replica.admitted.Add(-in.admitted)
 				p.answer(in, r)
 			case <-p.ctx.Done():
 				return

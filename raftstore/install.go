@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/pushd/pushd/raftstore/disk"
 )
 
 // Verifier is a [StateMachine] that can check its attachments.
@@ -46,6 +44,7 @@ func (p *groupTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress,
 	// The follower will need the entries after this snapshot, so later snapshots must not remove them from the log.
 	p.log.KeepAfter(q.LastLogIndex, transferKeep)
 	defer p.log.KeepAfter(q.LastLogIndex, installedKeep)
+	p.offered(string(id), q, r.attached)
 	return p.install(&idleTimeoutConn{conn, installStep}, string(id), to, q, a, r)
 }
 
@@ -147,6 +146,7 @@ func (m *mux) serveInstall(o *outbox, in *bufio.Reader, node string) {
 			err = &replacedError{m.node, p.self}
 		case f.kind == frameInstall:
 			answer, err := m.install(p, from, node, f, x)
+			p.replica.noteShortage(err)
 			if errors.Is(err, ErrDamaged) || errors.Is(err, ErrVersion) {
 				m.log.Error("cannot read the snapshot that the leader sent", "group", f.group, "node", node, "err", err)
 			} else if err != nil {
@@ -160,6 +160,7 @@ func (m *mux) serveInstall(o *outbox, in *bufio.Reader, node string) {
 		var answer []byte
 		if err == nil {
 			answer, err = p.receive(x, f, back)
+			p.replica.noteShortage(err)
 		}
 		if err != nil {
 			answer = appendAnswer(nil, back, f.request, nil, err)
@@ -181,7 +182,7 @@ func (p *groupTransport) receive(x *attachmentReceiver, f peerFrame, back route)
 		if err == nil && len(x.arrived) >= maxAttachments {
 			err = fmt.Errorf("more than %d attachments", maxAttachments)
 		}
-		if err = cmp.Or(err, p.mux.disk.Refusal(disk.Full)); err != nil {
+		if err = cmp.Or(err, x.room(0)); err != nil {
 			return nil, err
 		}
 		have, sum, err := x.offer(a)

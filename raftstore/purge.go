@@ -11,12 +11,6 @@ import (
 	"github.com/pushd/pushd/raftstore/wal"
 )
 
-// SpaceFreer is a [StateMachine] with small commands that free disk space. A full disk still accepts these.
-type SpaceFreer interface {
-	// FreesSpace reports whether a command is one of them. Any goroutine may call it.
-	FreesSpace(command []byte) bool
-}
-
 // Erase removes, in the background, all commands that snapshots cover at the time of the call from the files of the
 // log, except each group's last entry. That takes about 15 s, or up to 20 minutes if followers lag. The present
 // content of the quarantine is removed when it is 30 minutes old. A request does not survive Close.
@@ -26,20 +20,6 @@ func (s *Store) Erase() { s.purger.eraseWanted.Store(true) }
 func (s *Store) Shrink() {
 	s.purger.shrinkWanted.Store(true)
 	s.wakeKeeping()
-}
-
-// admit returns an error if the disk is too full for a command.
-func (s *Store) admit(sm StateMachine, command []byte) error {
-	err := s.disk.Refusal(disk.Full)
-	if err == nil {
-		return nil
-	}
-	if f, ok := sm.(SpaceFreer); ok && f.FreesSpace(command) {
-		if free, _ := s.disk.Free(); free >= lastFreeBytes {
-			return nil
-		}
-	}
-	return err
 }
 
 // purger carries out Erase and Shrink. Apart from the requests, its fields belong to [Store.keep].

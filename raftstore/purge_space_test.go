@@ -376,7 +376,7 @@ func TestAnErasureWithAmpleSpaceTakesNoSnapshots(t *testing.T) {
 
 func TestASegmentThatDoesNotFitLeavesTheFreeSpaceAlone(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		n := newFiniteNode(t, 1)
+		n := newFiniteNode(t, 1, func(o *Options) { o.MinFree = 40 * scaledMiB })
 		n.leader(0)
 		n.disk.Lose(filepath.Join(n.dir, "reserve.bin"))
 		n.disk.leave(12 * scaledMiB)

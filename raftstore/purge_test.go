@@ -42,7 +42,9 @@ func TestAFullDiskAcceptsOnlyCommandsThatFreeSpace(t *testing.T) {
 		}{{2, "delete", nil}, {2, "publish", ErrDiskFull}, {0, "delete", ErrDiskFull}} {
 			setSpace(c, "node-1", step.freeMiB)
 			s.disk.Measure(time.Now())
-			if err := s.admit(deleter{}, []byte(step.command)); !errors.Is(err, step.want) {
+			g := &Group{store: s, machine: &machine{sm: deleter{}}}
+			err := g.admit([]byte(step.command))
+			if !errors.Is(err, step.want) {
 				t.Errorf("%s with %d MiB: got %v, want %v", step.command, step.freeMiB, err, step.want)
 			}
 		}

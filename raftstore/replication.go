@@ -14,6 +14,8 @@ type Progress struct {
 	Acked uint64    // the follower has synced all entries up to this index
 	At    time.Time // time of its last answer; zero if it has not answered in this term
 	Since time.Time // when this leader began to send to it
+
+	SnapshotBytes int64 // size of the last snapshot that it was offered, with the attachments; 0 once it has installed it
 }
 
 // replication holds what a leader knows of its followers from the appends and answers of its group: their progress, and
@@ -83,6 +85,20 @@ func (p *groupTransport) answered(id string, q *raft.AppendEntriesRequest, a *ra
 	}
 }
 
+// offered notes the size of a snapshot that is being sent.
+func (p *groupTransport) offered(id string, q *raft.InstallSnapshotRequest, attached []Attachment) {
+	bytes := q.Size
+	for _, a := range attached {
+		bytes += a.Size
+	}
+	p.lead.mu.Lock()
+	defer p.lead.mu.Unlock()
+	f := p.lead.followerIn(q.Term, id)
+	if f != nil {
+		f.SnapshotBytes = bytes
+	}
+}
+
 // installed notes that a follower has stored and restored a snapshot. In an idle group, no entry may follow it.
 func (p *groupTransport) installed(id string, q *raft.InstallSnapshotRequest) {
 	p.lead.mu.Lock()
@@ -91,6 +107,7 @@ func (p *groupTransport) installed(id string, q *raft.InstallSnapshotRequest) {
 	if f != nil {
 		f.Acked = max(f.Acked, q.LastLogIndex)
 		f.told = max(f.told, q.LastLogIndex)
+		f.SnapshotBytes = 0
 	}
 }
 

@@ -32,6 +32,7 @@ type Store struct {
 
 	rebuilds, leaderships atomic.Uint64 // for Stats
 	shutdownFields        shutdownFields
+	unmeasured            atomic.Int64 // bytes that [Store.checkRoom] allows before it measures again
 
 	mu      sync.Mutex // guards what follows
 	closed  bool
@@ -62,13 +63,13 @@ func Open(o Options) (*Store, error) {
 	}
 	s.wal, s.disk = w, disk
 	if o.surveyOnly {
-		s.mux = newMux(o, w, disk)
+		s.mux = newMux(o, w)
 		return s, nil
 	}
 	if err := errors.Join(s.finishDrops(), s.rebuildLost()); err != nil {
 		return nil, errors.Join(err, w.Close())
 	}
-	s.mux = newMux(o, w, disk)
+	s.mux = newMux(o, w)
 	s.purger.store = s
 	s.kept.Go(s.keep)
 	return s, nil
@@ -265,6 +266,9 @@ func (s *Store) keep() {
 		groups := s.openGroups()
 		s.mu.Unlock()
 		level := s.disk.Measure(time.Now())
+		if s.Full() {
+			level = disk.Full
+		}
 		for _, g := range groups {
 			if g.wantsSnapshot.Load() || s.isSnapshotDue(g) {
 				s.snapshot(g)
@@ -334,10 +338,3 @@ func (s *Store) releaseOrSnapshot(g *Group, release func() (needSnapshot bool)) 
 }
 
 func (s *Store) groupPath(id uint16) string { return filepath.Join(s.dir, groupDir(id)) }
-
-// Writable returns an error if the disk is too full for new commands. Groups can still be read, led, and change their
-// members.
-func (s *Store) Writable() error { return s.disk.Refusal(disk.Low) }
-
-// Full reports whether the disk is so full that followers on this node take no commands, and fall behind.
-func (s *Store) Full() bool { return s.disk.Refusal(disk.Full) != nil }

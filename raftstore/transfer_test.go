@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -42,7 +41,7 @@ func newReceiver(t *testing.T, dir, held string) *receiver {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	x := &attachmentReceiver{snapshots: s, arrived: map[string]int64{}, held: func(name string) string { return filepath.Join(held, name) }}
+	x := &attachmentReceiver{snapshots: s, room: func(int) error { return nil }, arrived: map[string]int64{}, held: func(name string) string { return filepath.Join(held, name) }}
 	x.aside = func(name string) (string, error) { return filepath.Join(dir, "aside-"+name), nil }
 	return &receiver{t: t, x: x}
 }
@@ -50,7 +49,7 @@ func newReceiver(t *testing.T, dir, held string) *receiver {
 // run answers until the connection ends, or breaks it after so many bytes.
 func (r *receiver) run(conn net.Conn, limit int) {
 	defer conn.Close()
-	p := &groupTransport{mux: &mux{disk: disk.WatchSpace(disk.SpaceOptions{FS: disk.OS{}, Dir: r.x.snapshots.dir, Log: slog.New(slog.DiscardHandler)})}}
+	p := &groupTransport{}
 	for {
 		f, err := readFrame(conn)
 		if err != nil {
@@ -231,9 +230,9 @@ func FuzzTransferFrames(f *testing.F) {
 	f.Add([]byte("12345678name"), uint8(0))
 	f.Fuzz(func(t *testing.T, b []byte, kind uint8) {
 		_, _, _ = parseHeld(b)
-		p := &groupTransport{mux: &mux{disk: disk.WatchSpace(disk.SpaceOptions{FS: memdisk.New(), Dir: "d", Log: slog.New(slog.DiscardHandler)})}}
+		p := &groupTransport{}
 		s := &snapshotStore{dir: "d", fs: memdisk.New(), saved: func(uint64) {}}
-		x := &attachmentReceiver{snapshots: s, arrived: map[string]int64{}, held: func(string) string { return "" }}
+		x := &attachmentReceiver{snapshots: s, room: func(int) error { return nil }, arrived: map[string]int64{}, held: func(string) string { return "" }}
 		x.aside = func(string) (string, error) { return "aside", nil }
 		_, _ = p.receive(x, peerFrame{kind: frameOffer, body: appendOffer(nil, route{}, 3, "a")[peerHeaderSize:]}, route{})
 		_, _ = p.receive(x, peerFrame{kind: frameOffer + frameType(kind%5), body: b}, route{})

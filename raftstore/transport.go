@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushd/pushd/raftstore/disk"
 	"github.com/pushd/pushd/raftstore/wal"
 )
 
@@ -22,7 +21,6 @@ type mux struct {
 	listener net.Listener
 	dialPeer func(ctx context.Context, nodeID string) (net.Conn, error)
 	wal      *wal.Log
-	disk     *disk.Space
 	log      *slog.Logger
 	silence  time.Duration // after which a heartbeat without an answer has failed
 	ctx      context.Context
@@ -46,9 +44,9 @@ type linkKey struct {
 	purpose purpose
 }
 
-func newMux(o Options, w *wal.Log, d *disk.Space) *mux {
+func newMux(o Options, w *wal.Log) *mux {
 	m := &mux{
-		node: o.NodeID, listener: o.Listener, dialPeer: o.Dial, wal: w, disk: d, log: o.Log, silence: min(2*o.HeartbeatTimeout, maxSilence), pace: &pacer{rate: o.TransferRate},
+		node: o.NodeID, listener: o.Listener, dialPeer: o.Dial, wal: w, log: o.Log, silence: min(2*o.HeartbeatTimeout, maxSilence), pace: &pacer{rate: o.TransferRate},
 		transports: map[uint16]*groupTransport{}, links: map[linkKey]*link{}, boxes: map[*outbox]struct{}{}, probing: map[string]bool{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())

@@ -36,6 +36,7 @@ type Space struct {
 	looked    atomic.Pointer[time.Time] // when the space was last measured
 	state     atomic.Int32
 	free      atomic.Int64
+	spare     atomic.Int64
 	reserving atomic.Bool // the reserve file exists
 }
 
@@ -52,6 +53,7 @@ func WatchSpace(o SpaceOptions) *Space {
 	d := &Space{fs: o.FS, dir: o.Dir, minFree: o.MinFree, reserve: o.Reserve, log: o.Log}
 	there, err := Exists(d.fs, d.dir, reserveName)
 	d.reserving.Store(err == nil && there)
+	d.spare.Store(unknownSpare)
 	return d
 }
 
@@ -78,6 +80,7 @@ func (d *Space) Measure(now time.Time) Level {
 	d.looked.Store(&now)
 	free, total, err := d.fs.Space(d.dir)
 	if err != nil {
+		d.spare.Store(unknownSpare)
 		return Enough
 	}
 	least := d.least(total)
@@ -89,6 +92,7 @@ func (d *Space) Measure(now time.Time) Level {
 		next = Low
 	}
 	d.free.Store(free)
+	d.spare.Store(free - least/noRoomPart)
 	if d.state.CompareAndSwap(int32(before), int32(next)) && before != next {
 		d.report(next, free, least)
 	}
@@ -126,6 +130,10 @@ func (d *Space) Refusal(at Level) error {
 	}
 	return fmt.Errorf("%w: %d MiB are left under %s", ErrFull, d.free.Load()>>20, d.dir)
 }
+
+// Spare returns how many bytes the disk could take at the last measurement before it is [Full]. It is negative on a
+// full disk.
+func (d *Space) Spare() int64 { return d.spare.Load() }
 
 func (d *Space) keepReserve() {
 	path := filepath.Join(d.dir, reserveName)

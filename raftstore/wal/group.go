@@ -428,6 +428,16 @@ func (l *GroupLog) Uncovered() int64 {
 	return l.fresh
 }
 
+// BytesAfter returns the bytes of the entries after an index.
+func (l *GroupLog) BytesAfter(index uint64) (bytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := len(l.refs) - 1; i >= 0 && l.first+uint64(i) > index; i-- {
+		bytes += l.refs[i].size
+	}
+	return bytes
+}
+
 // state returns the group's state for the beginning of a new segment, as of the last synced frame.
 func (l *GroupLog) state() groupState {
 	synced := l.wal.synced.Load()

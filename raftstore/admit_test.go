@@ -1,0 +1,120 @@
+package raftstore
+
+import (
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pushd/pushd/raftstore/disk/memdisk"
+)
+
+// storing is a state machine that writes each command to a disk, slowly.
+type storing struct {
+	*echo
+	disk *finiteDisk
+}
+
+func (s storing) Snapshot() (Snapshot, error) { return echoSnapshot{}, nil }
+
+func (s storing) Apply(entries []Entry) []any {
+	for _, e := range entries {
+		time.Sleep(time.Millisecond)
+		if s.disk.free() < int64(len(e.Data)) {
+			s.disk.ranOut.Store(true)
+		}
+		s.disk.capacity.Add(-int64(len(e.Data)))
+	}
+	return s.echo.Apply(entries)
+}
+
+func openStoring(t *testing.T, n *testNode, d *finiteDisk, group uint16, voters []string) {
+	sm := storing{newEcho(), d}
+	g, err := n.store.OpenGroup(group, sm, voters)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.groups[group], n.machines[group] = g, sm.echo
+}
+
+func TestABurstIsRefusedOnlyIfItDoesNotFit(t *testing.T) {
+	const groups, commands = 12, 120
+	for name, c := range map[string]struct {
+		free    int64
+		refused bool
+	}{"it does not fit": {100 * scaledMiB, true}, "it fits": {600 * scaledMiB, false}} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				n := newFiniteNode(t, 0, func(o *Options) { o.SnapshotBytes = scaledDisk })
+				for id := range uint16(groups) {
+					openStoring(t, n.testNode, n.disk, id, n.ids())
+					n.leader(id)
+				}
+				n.disk.leave(c.free)
+				var refused atomic.Int64
+				var burst sync.WaitGroup
+				for i := range uint16(commands) {
+					burst.Go(func() {
+						_, err := n.groups[i%groups].Propose(n.bounded(), make([]byte, scaledMiB))
+						if errors.Is(err, ErrDiskFull) {
+							refused.Add(1)
+						} else if err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				burst.Wait()
+				if got := refused.Load(); n.disk.ranOut.Load() || got > 0 != c.refused || got == commands {
+					t.Errorf("%d of %d commands were refused, and the disk ran out: %v", got, commands, n.disk.ranOut.Load())
+				}
+				if admitted, _ := n.store.accepted(); admitted != 0 {
+					t.Errorf("%d bytes still count as admitted", admitted)
+				}
+			})
+		})
+	}
+}
+
+// The follower gets appends of 16 commands. Each append needs more than it can spare, if its log has to grow.
+func TestAFollowerCatchesUpAsFarAsItsDiskAllows(t *testing.T) {
+	const commandBytes = 2 * scaledMiB
+	for name, c := range map[string]struct {
+		commands int
+		fits     bool
+	}{"they fit": {16, true}, "they do not fit": {64, false}} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				const late = "node-1"
+				small := &finiteDisk{FS: memdisk.New()}
+				small.capacity.Store(scaledDisk)
+				nodes := newCluster(t, 3, func(o *Options) {
+					o.FS, o.SegmentBytes = memdisk.New(), 16*scaledSegment
+					if o.NodeID == late {
+						o.FS = small
+					}
+				})
+				for _, id := range []string{"node-2", "node-3"} {
+					nodes.open(id, 1, nodes.ids())
+				}
+				for range c.commands {
+					nodes.propose(1, strings.Repeat("x", commandBytes))
+				}
+				small.leave(60 * scaledMiB)
+				follower := nodes.nodes[late]
+				openStoring(t, follower, small, 1, nodes.ids())
+				time.Sleep(2 * time.Minute)
+				got, full := len(follower.machines[1].all()), follower.store.Full()
+				if small.ranOut.Load() || got < 16 || full == c.fits {
+					t.Errorf("applied %d of %d commands; the disk is full: %v, and ran out: %v", got, c.commands, full, small.ranOut.Load())
+				}
+				small.leave(scaledDisk)
+				time.Sleep(time.Minute)
+				if admitted, _ := follower.store.accepted(); admitted != 0 || len(follower.machines[1].all()) != c.commands {
+					t.Errorf("with room, applied %d commands, and %d bytes still count as admitted", len(follower.machines[1].all()), admitted)
+				}
+			})
+		})
+	}
+}
