@@ -25,6 +25,7 @@ var (
 // TestDisksSurviveStuckReaders plays 40 days of a steady workload that fits its disks with the ordinary retention, and
 // would fill them within days if the stuck readers kept everything. Only a stuck consumer's topics may refuse an event, that
 // consumer and the healthy readers lose none, and the others lose none without a gap. Every publish is prompt.
+// With the short log, a follower that misses one batch needs a snapshot, which does not fit beside its backlog.
 //
 // PUSHD_SEED is the first seed, PUSHD_DISK_SEEDS their number, and PUSHD_DISK_MIB the size of the median disk.
 func TestDisksSurviveStuckReaders(t *testing.T) {
@@ -33,15 +34,17 @@ func TestDisksSurviveStuckReaders(t *testing.T) {
 	}
 	first, size := number("PUSHD_SEED", 2), int64(number("PUSHD_DISK_MIB", 80))*mib
 	for seed := first; seed < first+number("PUSHD_DISK_SEEDS", 1); seed++ {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			chance := newChance(uint64(seed), 2)
-			sizes := []int64{size - chance.Int64N(size/10), size, size + chance.Int64N(size)}
-			chance.Shuffle(len(sizes), func(i, j int) { sizes[i], sizes[j] = sizes[j], sizes[i] })
-			onVolumes(t, 1+seed%2, sizes, func(c *finiteCluster) {
-				c.chance = chance
-				newBacklogHistory(c, seed, size).play()
+		for log, snapshotBytes := range map[string]int64{"long": volumeSnapshotBytes, "short": size / 64} {
+			t.Run(fmt.Sprintf("seed %d with a %s log", seed, log), func(t *testing.T) {
+				chance := newChance(uint64(seed), 2)
+				sizes := []int64{size - chance.Int64N(size/10), size, size + chance.Int64N(size)}
+				chance.Shuffle(len(sizes), func(i, j int) { sizes[i], sizes[j] = sizes[j], sizes[i] })
+				onVolumesWithLog(t, 1+seed%2, sizes, snapshotBytes, func(c *finiteCluster) {
+					c.chance = chance
+					newBacklogHistory(c, seed, size).play()
+				})
 			})
-		})
+		}
 	}
 }
 

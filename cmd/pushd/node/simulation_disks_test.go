@@ -102,6 +102,11 @@ type finiteCluster struct {
 
 // onVolumes runs a test on volumes of some sizes. The settings are the defaults, but the Raft log is as small as the volumes.
 func onVolumes(t *testing.T, partitions int, sizes []int64, test func(*finiteCluster)) {
+	onVolumesWithLog(t, partitions, sizes, volumeSnapshotBytes, test)
+}
+
+// onVolumesWithLog is onVolumes with a snapshot after so many bytes of log.
+func onVolumesWithLog(t *testing.T, partitions int, sizes []int64, snapshotBytes int64, test func(*finiteCluster)) {
 	inSim(t, func(t *testing.T, s *sim) {
 		c := &finiteCluster{sim: s, reports: "earliest"}
 		byDir := map[string]*volume{}
@@ -112,7 +117,7 @@ func onVolumes(t *testing.T, partitions int, sizes []int64, test func(*finiteClu
 		}
 		s.partitions, s.adjust = partitions, func(cfg *Config) {
 			store, v := cfg.network.store, byDir[cfg.DataDir]
-			cfg.SnapshotBytes, cfg.network.store = volumeSnapshotBytes, func(o *raftstore.Options) {
+			cfg.SnapshotBytes, cfg.network.store = snapshotBytes, func(o *raftstore.Options) {
 				store(o)
 				o.FS = volumeFS{o.FS, v}
 			}

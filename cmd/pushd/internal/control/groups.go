@@ -30,6 +30,7 @@ type replica struct {
 	current    atomic.Bool
 	doubted    time.Time // when it was opened, or last fell behind; only reconcile changes it
 	releases   releases
+	releasing  atomic.Bool // [Controller.releaseToRefill] is running
 	divergence divergence
 
 	voter  atomic.Bool               // it has a vote,

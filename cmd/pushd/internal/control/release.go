@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"encoding/binary"
 	"slices"
 	"sync"
 	"time"
@@ -37,6 +38,13 @@ func (r *releases) recent(node string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Since(r.at[node]) < releaseFor
+}
+
+// removeToEmpty removes a node from the group, and keeps the reconciler from adding it again before it has dropped its replica.
+func (r *replica) removeToEmpty(ctx context.Context, node string) error {
+	r.releases.note(node)
+	defer r.releases.note(node)
+	return r.Remove(ctx, node)
 }
 
 // dropStrays drops replicas that belong to other nodes now, until ctx ends.
@@ -102,9 +110,10 @@ func (n *Controller) released(ctx context.Context, p uint16) bool {
 	return false
 }
 
-// release answers such a request.
+// release answers such a request. That of a [refiller] also has its room, which releases up to 0.12.0 reject.
 func (n *Controller) release(ctx context.Context, from string, req []byte) error {
-	if len(req) != 2 {
+	refills := len(req) == 2+8
+	if len(req) != 2 && !refills {
 		return &peer.RemoteError{Code: "bad_request", Text: "a partition ID must be two bytes"}
 	}
 	p := uint16(req[0]) | uint16(req[1])<<8
@@ -113,6 +122,8 @@ func (n *Controller) release(ctx context.Context, from string, req []byte) error
 	switch {
 	case !open || int(p) >= len(catalog.Partitions) || r.VerifyLeader(ctx) != nil:
 		return peercall.ToLink(broker.ErrNotLeader)
+	case refills:
+		return n.releaseToRefill(ctx, r, from, int64(binary.LittleEndian.Uint64(req[2:])))
 	case slices.Contains(catalog.Partitions[p], from):
 		return &peer.RemoteError{Code: "conflict", Text: "the replica is still assigned to this node"}
 	}
@@ -130,7 +141,7 @@ func (n *Controller) dropPartition(p uint16) {
 	n.broker.ClosePartition(p)
 	n.groups.delete(p)
 	if err != nil {
-		n.log.Error("a replica that moved to another node could not be removed from the disk", "partition", p, "err", err)
+		n.log.Error("a dropped replica could not be removed from the disk", "partition", p, "err", err)
 		return
 	}
 	n.log.Info("replica removed from this node", "partition", p)

@@ -143,12 +143,11 @@ func (w repairer) rebuild(ctx context.Context, o repairOrder, r *replica, target
 		return fmt.Errorf("it has %d events that this node lacks", lost)
 	}
 	w.n.log.Info("rebuilding a replica that lacks events", "partition", o.Partition, "node", w.n.nodeName(target))
-	r.releases.note(target) // keeps the reconciler from adding it again before it is empty
 	limited, cancel := context.WithTimeout(ctx, releaseFor/2)
 	defer cancel()
-	if err := r.Remove(limited, target); err != nil {
+	err = r.removeToEmpty(limited, target)
+	if err != nil {
 		return err
 	}
-	r.releases.note(target)
 	return w.send(ctx, target, repairOrder{Partition: o.Partition, Drop: true})
 }
