@@ -67,6 +67,9 @@ func systemSelector(topic string) string {
 // events it wrote. The snapshot has every event that was stored before the call and
 // has not expired. Publishing may go on meanwhile. progress is told now and then how
 // many events are written, and about how many there are; nil is allowed.
+//
+// If retention replaces a topic's events meanwhile, the snapshot has newer ones, unless publishers outrun the read. Only
+// [Admin.Backup] reports that, in [BackupResult].UnsavedTopics.
 func (a *Admin) SaveSnapshot(ctx context.Context, w io.Writer, progress func(done, total uint64)) (events uint64, err error) {
 	saved, err := a.Backup(ctx, w, BackupOptions{Progress: progress})
 	return saved.Events, err

@@ -42,5 +42,5 @@ func (b *backup) saveFailures(ctx context.Context) error {
 		return nil
 	}
 	b.selectors = selectors
-	return b.saveListed(ctx, b.failures)
+	return b.saveUntil(ctx, b.failures.allRead)
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"hash/maphash"
-	"strings"
 
 	"github.com/pushd/pushd/protocol"
 )
@@ -19,6 +18,8 @@ type listedTopics struct {
 	events      uint64 // retained by the listed topics
 	unread      int    // marks with markUnread
 	unsavedEnds int    // marks with markUnsavedEnd
+
+	missed map[uint64]bool // keys of the topics whose listed events expired unread, and of which no later one is saved
 }
 
 // topicMark has two flags and an offset: the topic's last listed one, or a higher one that was read before the list
@@ -33,7 +34,7 @@ const (
 func (m topicMark) offset() uint64 { return uint64(m &^ (markUnread | markUnsavedEnd)) }
 
 func newListedTopics() *listedTopics {
-	return &listedTopics{seed: maphash.MakeSeed(), marks: map[uint64]topicMark{}}
+	return &listedTopics{seed: maphash.MakeSeed(), marks: map[uint64]topicMark{}, missed: map[uint64]bool{}}
 }
 
 func (l *listedTopics) key(topic string, epoch uint64) uint64 {
@@ -71,6 +72,7 @@ func (l *listedTopics) passEvent(e *protocol.Event) (late bool) {
 	if e.Offset < mark.offset() {
 		return false
 	}
+	delete(l.missed, key)
 	if mark&markUnread != 0 {
 		l.unread--
 	}
@@ -85,16 +87,16 @@ func (l *listedTopics) passEvent(e *protocol.Event) (late bool) {
 	return l.complete && e.Offset > mark.offset()
 }
 
-// passGap notes events that were gone before they could be saved. A list of devices that was replaced stays unread,
-// because the backup would otherwise have neither version.
+// passGap notes events that were gone before they could be saved.
 func (l *listedTopics) passGap(g *protocol.Gap) {
-	if strings.HasPrefix(g.Topic, protocol.WebPushDevicesPrefix) && g.Reason == protocol.GapExpired {
-		return
-	}
 	key := l.key(g.Topic, g.Epoch)
 	if mark := l.marks[key]; mark&markUnread != 0 && g.To >= mark.offset() {
 		l.marks[key] = mark &^ markUnread
 		l.unread--
+		l.missed[key] = true
+	}
+	if g.Reason == protocol.GapDeleted {
+		delete(l.missed, key)
 	}
 }
 

@@ -57,6 +57,10 @@ type BackupResult struct {
 	Revocations int    `json:"revocations,omitempty"`
 	Consumers   int    `json:"consumers,omitempty"`
 	Scheduled   int    `json:"scheduled,omitempty"` // pending events, which Events excludes
+
+	// UnsavedTopics counts the topics whose events were replaced faster than the backup could read. The snapshot is
+	// valid, but may lack these topics, or have only older events of them.
+	UnsavedTopics int `json:"unsaved_topics,omitempty"`
 }
 
 // Backup is [Admin.SaveSnapshot] with options. If w is a regular file and the snapshot needs nothing of format 2, it is
@@ -72,13 +76,14 @@ func (a *Admin) Backup(ctx context.Context, w io.Writer, o BackupOptions) (Backu
 	// Pending events are listed before the topics, so one that is published meanwhile is in at least one of the lists.
 	steps := []func(context.Context) error{
 		b.saveHead, b.saveRevocations, b.saveScheduled, b.beginRead, b.saveWhileListing, b.readConsumers, b.readWebhooks,
-		b.saveRemainingEvents, b.saveFailures, b.saveExpiredEnds,
+		b.saveRemainingEvents, b.saveReplacements, b.saveFailures, b.saveExpiredEnds,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return b.BackupResult, err
 		}
 	}
+	b.UnsavedTopics = len(b.topics.missed)
 	err := b.finish()
 	if err == nil && !b.extended {
 		markPlain()
@@ -110,6 +115,7 @@ type backup struct {
 	topics    *listedTopics
 	selectors []string // of the topics to save
 	cursor    string   // after the saved events
+	pages     uint64   // of events, read so far
 	webhooks  []protocol.WebhookBackup
 	consumers []protocol.ConsumerBackup
 	scheduled protocol.ScheduledPage // the last page that was read
@@ -266,27 +272,27 @@ func (b *backup) saveRemainingEvents(ctx context.Context) error {
 	if b.topics.events+b.Events == 0 && b.topics.allRead() {
 		return nil
 	}
-	return b.saveListed(ctx, b.topics)
+	return b.saveUntil(ctx, b.topics.allRead)
 }
 
-// saveListed reads past the last listed event of each topic. If it is up to date before that, it reads once more after
+// saveUntil reads for listed events until done returns true. If it is up to date before that, it reads once more after
 // a pause, because another server may have listed the topics.
-func (b *backup) saveListed(ctx context.Context, listed *listedTopics) error {
-	if err := b.savePages(ctx, listed); err != nil || listed.allRead() || b.options.Stale {
+func (b *backup) saveUntil(ctx context.Context, done func() bool) error {
+	if err := b.savePages(ctx, done); err != nil || done() || b.options.Stale {
 		return err
 	}
 	if !sleep(ctx, upToDateLag) {
 		return ctx.Err()
 	}
-	return b.savePages(ctx, listed)
+	return b.savePages(ctx, done)
 }
 
-// savePages reads until it has passed the listed events, or is up to date.
-func (b *backup) savePages(ctx context.Context, listed *listedTopics) error {
+// savePages reads until done returns true, or it is up to date.
+func (b *backup) savePages(ctx context.Context, done func() bool) error {
 	for stalled := 0; ; {
 		after := b.cursor
 		upToDate, err := b.savePage(ctx)
-		if err != nil || upToDate || listed.allRead() {
+		if err != nil || upToDate || done() {
 			return err
 		}
 		if stalled++; b.cursor != after {
@@ -328,6 +334,7 @@ func (b *backup) saveNextEvents(ctx context.Context, limit int) (upToDate bool, 
 		b.noteRemoval()
 	}
 	b.cursor = page.Cursor
+	b.pages++
 	return page.UpToDate, nil
 }
 

@@ -21,6 +21,7 @@ import (
 type backupSource struct {
 	log      []sourceEvent
 	requests []string
+	result   BackupResult      // of backUp
 	before   func(path string) // runs before each request; may be nil
 
 	lagging func() int // how many of the newest events a read lacks, although it is up to date; may be nil
@@ -102,7 +103,7 @@ func (s *backupSource) read(selectors []string, after string) (page wire.Page) {
 }
 
 func (s *backupSource) serve(w http.ResponseWriter, r *http.Request) {
-	if s.requests = append(s.requests, r.URL.Path+"?"+r.URL.RawQuery); len(s.requests) > 100 {
+	if s.requests = append(s.requests, r.URL.Path+"?"+r.URL.RawQuery); len(s.requests) > 200 {
 		w.WriteHeader(http.StatusForbidden)
 		_, _ = w.Write(wire.AppendProblem(nil, protocol.Forbidden.Errorf("the backup does not end")))
 		return
@@ -127,10 +128,12 @@ func (s *backupSource) backUp(t *testing.T, o BackupOptions) (events []string, r
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		var file bytes.Buffer
-		if _, err := inBubble(t, Options{}, s.serve).Admin().Backup(t.Context(), &file, o); err != nil {
+		result, err := inBubble(t, Options{}, s.serve).Admin().Backup(t.Context(), &file, o)
+		if err != nil {
 			t.Fatal(err)
 		}
-		err := wire.ReadSnapshot(&file, func(p wire.SnapshotPart) error {
+		s.result = result
+		err = wire.ReadSnapshot(&file, func(p wire.SnapshotPart) error {
 			if e := p.Event; e != nil {
 				events = append(events, fmt.Sprint(e.Topic, "/", e.Offset, map[bool]string{true: "."}[e.End]))
 			} else if p.Consumer != nil {

@@ -89,6 +89,9 @@ func saveSnapshot(c *cli.Context, cl *client.Client, p *printer) error {
 	if c.Bool("stale") {
 		warnf(c, "saved with --stale, so the snapshot %s", staleRisk)
 	}
+	if result.UnsavedTopics > 0 {
+		warnf(c, "could not save %s, whose events were replaced faster than the backup could read; retry with a faster connection or destination, or with less publishing", counted(uint64(result.UnsavedTopics), "topic"))
+	}
 	noteSnapshotExtras(c, "saved", result.Webhooks, result.Revocations, result.Consumers, result.Scheduled)
 	return list(p, saved, []any{saved}, []string{"FILE", "EVENTS", "BYTES"}, func(any) []string {
 		return []string{path, fmt.Sprint(result.Events), fmt.Sprint(size)}

@@ -20,7 +20,7 @@ import (
 const (
 	backupProxyAddr = "10.0.1.9:7340"
 	backupPage      = 5   // events that the proxy lets a page have
-	backupRequests  = 150 // after which a backup counts as endless
+	backupRequests  = 400 // after which a backup counts as endless
 )
 
 // backupStage is a part of a backup, which its first request identifies.

@@ -1,0 +1,77 @@
+package client
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pushd/pushd/protocol"
+)
+
+// replace gives a topic a new latest value, behind more than a page of other events.
+func (s *backupSource) replace(topic string) {
+	s.remove(topic, protocol.GapExpired)
+	s.publish("other", "other", "other", topic)
+}
+
+func TestABackupHasALatestValueWheneverItIsReplaced(t *testing.T) {
+	for _, topic := range []string{"meter", deadJobs, protocol.WebPushDevicesPrefix + "user"} {
+		for _, times := range []int{1, 6} {
+			for first, replaced := 1, true; replaced; first++ {
+				var s backupSource
+				s.publish(topic, "a", "a", "b", "c", "c", "c", "c", "c", "c", topic) // its first event is outdated
+				s.before = func(path string) {
+					s.outpace(path, "other")
+					if n := len(s.requests); n >= first && n < first+times {
+						s.replace(topic)
+					}
+				}
+				got, _ := s.backUp(t, BackupOptions{Consumers: true})
+				isCurrent := func(e string) bool { return strings.HasPrefix(e, topic) && e != topic+"/1" }
+				if !slices.ContainsFunc(got, isCurrent) || s.result.UnsavedTopics != 0 {
+					t.Errorf("%d replacements from request %d: got %v and %+v, want %s/2 or later", times, first, got, s.result, topic)
+				}
+				replaced = len(s.requests) >= first
+			}
+		}
+	}
+}
+
+func TestABackupCountsTheTopicsThatOutrunIt(t *testing.T) {
+	const devices = protocol.WebPushDevicesPrefix + "user"
+	var s backupSource
+	s.publish("a", "a", "a", "meter", devices, "stops")
+	s.before = func(path string) {
+		if path != "/v1/events" {
+			return
+		}
+		s.replace("meter")
+		s.replace(devices)
+		s.remove("stops", protocol.GapExpired)
+		if len(s.requests) < 60 { // it expires during the catch-up, and does not count
+			s.publish("stops")
+		}
+	}
+	s.backUp(t, BackupOptions{})
+	if s.result.UnsavedTopics != 2 {
+		t.Errorf("got %+v, want 2 unsaved topics", s.result)
+	}
+}
+
+func TestABackupDoesNotReadOnForATopicThatIsGone(t *testing.T) {
+	for _, reason := range []protocol.GapReason{protocol.GapExpired, protocol.GapDeleted} {
+		var s backupSource
+		s.publish("a", "a", "a", "gone")
+		s.before = func(path string) {
+			if path == webhookBackupsPath && slices.ContainsFunc(s.requests, func(r string) bool { return strings.HasPrefix(r, "/v1/events") }) {
+				s.remove("gone", reason)
+				s.publish("a", "a", "a")
+			}
+		}
+		got, _ := s.backUp(t, BackupOptions{Webhooks: true})
+		if want := "[a/1 a/2 a/3]"; fmt.Sprint(got) != want || s.result.UnsavedTopics != 0 {
+			t.Errorf("%s: got %v and %+v, want %s and no unsaved topic", reason, got, s.result, want)
+		}
+	}
+}
