@@ -33,7 +33,8 @@ func (d *Dispatcher) deadOwnerOf(topic string) *endpoint {
 // retry is deduplicated. If the event has a previous dead letter, given by its offset, the id also names the series of
 // attempts that has failed now.
 func (b *deadLetters) letterOf(stored *broker.Record, previous uint64) protocol.Event {
-	e := b.reader.original(stored).Event
+	failed := b.reader.original(stored)
+	e := failed.Event
 	list := []protocol.Header{
 		{Name: deadPrefix + "epoch", Value: strconv.FormatUint(e.Epoch, 10)},
 		{Name: deadPrefix + "event-id", Value: e.ID},
@@ -43,6 +44,7 @@ func (b *deadLetters) letterOf(stored *broker.Record, previous uint64) protocol.
 		{Name: deadPrefix + "time", Value: b.at.UTC().Format(time.RFC3339Nano)},
 		{Name: deadPrefix + "topic", Value: e.Topic},
 	}
+	list = append(list, viaHeaders(failed)...)
 	e.Topic, e.ID = registration.DeadTopic(b.to.hook), b.reader.messageID(stored)
 	if previous != 0 {
 		e.ID += "." + b.series
