@@ -43,6 +43,9 @@ const (
 	selectiveFor    = time.Minute        // rejections do not count after the endpoint has told events apart
 	disableAfter    = 5 * 24 * time.Hour // of nothing but failures
 	blockedDisable  = time.Hour          // of nothing but addresses that are not allowed
+
+	longestPause = 36 * time.Hour   // between two failures that counts as failing; above any backoff or Retry-After
+	confirmAfter = 30 * time.Minute // of failures that this node has seen without a longer pause, before it disables
 )
 
 // Jitter returns a random time between 0.8 and 1.2 times d.
