@@ -100,7 +100,7 @@ func (s *restoreSurvey) maxAge(topic string) time.Duration {
 // announce says what the restore repeats, deletes or cannot keep.
 func (s *restoreSurvey) announce(c *cli.Context) error {
 	if s.expired > 0 {
-		warnf(c, "the snapshot has %s older than max_age; unless a consumer or webhook has yet to finish them, they expire within an hour, or at their topic's next publish; to keep them, raise it with 'pushctl policies set PATTERN --max-age TIME'", counted(s.expired, "event"))
+		warnf(c, "the snapshot has %s older than max_age; they expire within an hour, or at their topic's next publish; those that a consumer or webhook has yet to finish stay, but become dead letters at once if they are older than a policy's max_age, or else 14 days; to keep them, raise max_age before the restore with 'pushctl policies set PATTERN --max-age TIME'", counted(s.expired, "event"))
 	}
 	var risks []string
 	if s.overdue > 0 {

@@ -80,7 +80,7 @@ func TestARestoreSaysWhatItRepeatsDeletesAndCannotKeep(t *testing.T) {
 	mustPushd(t, "1\n2\n3\n", "publish", "--lines", "audit.new")
 	policies := []protocol.Policy{{Pattern: "audit.*", MaxAge: "48h", MaxEvents: 1}}
 	code, _, talk := pushd("", "snapshot", "restore", backupOf(t, 25*time.Hour, policies, "orders.1", "orders.2", "audit.old"))
-	for _, want := range []string{"to consumer shipping, webhook " + hook + ";", "2 events older than max_age", "policies delete 2 events of audit.new"} {
+	for _, want := range []string{"to consumer shipping, webhook " + hook + ";", "2 events older than max_age", "dead letters at once", "policies delete 2 events of audit.new"} {
 		if code != exitOK || !strings.Contains(talk, want) {
 			t.Errorf("got exit code %d and %q, want 0 and %q", code, talk, want)
 		}
