@@ -201,10 +201,8 @@ func runFor(leased, aborted context.Context, c *cli.Context, d client.LeasedEven
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(d.Data), destination(c.App.Writer), c.App.ErrWriter
 	cmd.Env = slices.Concat(os.Environ(), eventEnvironment(d))
-	// In its own process group, the command does not get the terminal's Ctrl-C, and SIGTERM reaches its children.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
-	cmd.WaitDelay = killDelay
+	finish := inOwnGroup(cmd)
+	defer finish()
 	delay, err := runWithDelayPipe(cmd)
 	_, unstartable := errors.AsType[*fs.PathError](err)
 	switch {
