@@ -63,6 +63,10 @@ func TestTheJavaScriptSDKKeepsOrderAndLimitsItsWaits(t *testing.T) {
 	harness.MustRunIn(t, sdkProject(t), "node", "waits.mjs")
 }
 
+func TestTheJavaScriptWorkerConfirmsALeaseThatMayHaveExpired(t *testing.T) {
+	harness.MustRunIn(t, sdkProject(t), "node", "leases.mjs")
+}
+
 func TestTheJavaScriptSDKHoldsOnlyPublishesThatCouldBeMissed(t *testing.T) {
 	harness.MustRunIn(t, sdkProject(t), "node", "barrier.mjs")
 }

@@ -86,7 +86,7 @@ func (c *Client) Consume(ctx context.Context, name string, handler Handler, o Co
 	defer context.AfterFunc(ctx, func() { sleep(pulling, pullGrace); cancel() })()
 
 	var handlers sync.WaitGroup
-	err := w.run(ctx, pulling, func(d LeasedEvent) { handlers.Go(func() { w.process(detached, d) }) })
+	err := w.run(ctx, pulling, func(d LeasedEvent, asked time.Time) { handlers.Go(func() { w.process(detached, d, asked) }) })
 	handlers.Wait()
 	if err == nil && !w.worked && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return cmp.Or(w.refusal, w.unreached, fmt.Errorf("%w: none served a pull in time", ErrUnreachable))
@@ -114,7 +114,7 @@ type worker struct {
 }
 
 // run pulls until ctx ends or an error is permanent.
-func (w *worker) run(ctx, pulling context.Context, start func(LeasedEvent)) error {
+func (w *worker) run(ctx, pulling context.Context, start func(d LeasedEvent, asked time.Time)) error {
 	c, began := w.client, time.Now()
 	var wait time.Duration // 0 until a server has responded, so that a silent one is left soon
 	for failures := 0; ; {
@@ -134,7 +134,7 @@ func (w *worker) run(ctx, pulling context.Context, start func(LeasedEvent)) erro
 			w.reportGap(gap)
 		}
 		for _, d := range pulled.Events {
-			start(d)
+			start(d, asked)
 		}
 		w.noteFailure(ctx, server, err)
 		switch {

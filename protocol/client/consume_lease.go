@@ -11,11 +11,16 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// process handles one event and stores the result.
-func (w *worker) process(ctx context.Context, d LeasedEvent) {
+// process handles one event and stores the result. asked is when its pull was sent.
+func (w *worker) process(ctx context.Context, d LeasedEvent, asked time.Time) {
 	defer func() { <-w.busy }()
 	describe := func(err error) error {
 		return fmt.Errorf("event %d of %s, attempt %d: %w", d.Offset, d.Topic, d.Attempt, err)
+	}
+	err := w.confirm(ctx, d, asked)
+	if err != nil {
+		w.report(describe(fmt.Errorf("the handler was not started: confirm the lease: %w", err)))
+		return
 	}
 	failure, lost := ErrRelease, error(nil)
 	if !w.stopping() {

@@ -12,7 +12,8 @@ const MAX_RECEIPTS = 100; // and events per pull
 const PULL_WAIT_MS = 15000;
 const PULL_GRACE_MS = 200; // for the last pull to return: nobody could release what an aborted one has leased
 const EMPTY_PULL_MS = 50; // least time per empty pull, because a draining node does not wait
-const SETTLE_MS = 30000; // how long storing a result is retried
+const SETTLE_MS = 30000; // how long storing a result or confirming a lease is retried
+const MAX_CONFIRMATIONS = 2; // one can be late itself, and on a slow network all are
 const MAX_ERROR_BYTES = 1024;
 const MAX_LABEL_BYTES = 128;
 const MAX_DELAY_MS = 12 * 3600000;
@@ -93,11 +94,12 @@ export class ConsumerWorker {
         continue;
       }
       const waitMs = worked && !failures ? PULL_WAIT_MS : 0; // a silent node is left soon
+      const ageMs = stopwatch();
       try {
         const { events, gaps } = await this.post("pull", { limit, wait: `${waitMs}ms`, lease: this.lease, worker: this.options.worker }, waitMs + this.timeoutMs(failures), signal);
         if (!Array.isArray(events)) throw new PushdError("unreachable", "the response is not from pushd; check the proxy");
         for (const gap of gaps ?? []) this.tell(this.options.onGap ?? warnOfGap, gap);
-        for (const event of events) this.start(event, stopped);
+        for (const event of events) this.start(event, ageMs, stopped);
         [failures, worked] = [0, true];
         if (waitMs && !events.length) await sleep(Math.max(0, began + EMPTY_PULL_MS - performance.now()), stopped);
       } catch (/** @type {any} */ err) {
@@ -109,22 +111,30 @@ export class ConsumerWorker {
     }
   }
 
-  /** @param {LeasedEvent} event @param {AbortSignal} stopped */
-  start(event, stopped) {
-    const task = this.process(event, stopped).finally(() => {
+  /** @param {LeasedEvent} event @param {() => number} ageMs of its pull @param {AbortSignal} stopped */
+  start(event, ageMs, stopped) {
+    const task = this.process(event, ageMs, stopped).finally(() => {
       this.running.delete(task);
       this.wake();
     });
     this.running.add(task);
   }
 
-  /** Handles one event and stores the result. @param {LeasedEvent} event @param {AbortSignal} stopped */
-  async process(event, stopped) {
+  /**
+   * Handles one event and stores the result. The lease began at an unknown time during the pull, so it is first confirmed
+   * if it may have expired, or may do so before keep extends it.
+   * @param {LeasedEvent} event @param {() => number} ageMs of its pull @param {AbortSignal} stopped
+   */
+  async process(event, ageMs, stopped) {
+    const { receipt, lease_ms: leaseMs = 1000 } = event;
+    for (let n = 0; n < MAX_CONFIRMATIONS && !stopped.aborted && ageMs() >= leaseMs * 2 / 3; n++) {
+      ageMs = stopwatch();
+      const lost = await this.submitInTime("extend", { lease: this.lease }, receipt);
+      if (lost) return this.report(lost, event);
+    }
     const result = stopped.aborted ? { release: true } : await this.handle(event);
     if (!result) return;
-    const limit = new TimeLimit(SETTLE_MS);
-    const err = await this.submit(result === true ? "ack" : "nack", result === true ? {} : result, event.receipt, limit.signal);
-    limit.clear();
+    const err = await this.submitInTime(result === true ? "ack" : "nack", result === true ? {} : result, receipt);
     if (err && stopped.aborted && err.code !== "lease_lost") this.unsettled = err;
     else if (err) this.report(err, event);
   }
@@ -177,6 +187,14 @@ export class ConsumerWorker {
       else expiry = setTimeout(expire, Math.max(0, renewed + leaseMs - performance.now()));
     }
     clearTimeout(expiry);
+  }
+
+  /** Like submit, for up to SETTLE_MS. @param {string} action @param {object} options @param {string} receipt */
+  async submitInTime(action, options, receipt) {
+    const limit = new TimeLimit(SETTLE_MS);
+    const err = await this.submit(action, options, receipt, limit.signal);
+    limit.clear();
+    return err;
   }
 
   /**
@@ -254,6 +272,15 @@ export class ConsumerWorker {
 
   /** A callback that fails does not stop the worker. @param {Function} callback @param {any[]} values */
   tell(callback, ...values) { runLogged(() => callback(...values)); }
+}
+
+/**
+ * Measures on both clocks, because the monotonic one can stop during a suspend, and the wall clock can be set back.
+ * @returns {() => number} the milliseconds since this call
+ */
+function stopwatch() {
+  const monotonic = performance.now(), wall = Date.now();
+  return () => Math.max(performance.now() - monotonic, Date.now() - wall);
 }
 
 /** @param {any} err what a handler has thrown */

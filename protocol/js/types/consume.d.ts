@@ -37,10 +37,14 @@ export declare class ConsumerWorker {
     run(stop: AbortController): Promise<void>;
     /** @param {AbortSignal} stopped @param {AbortSignal} signal aborts the request */
     pull(stopped: AbortSignal, signal: AbortSignal): Promise<void>;
-    /** @param {LeasedEvent} event @param {AbortSignal} stopped */
-    start(event: LeasedEvent, stopped: AbortSignal): void;
-    /** Handles one event and stores the result. @param {LeasedEvent} event @param {AbortSignal} stopped */
-    process(event: LeasedEvent, stopped: AbortSignal): Promise<void>;
+    /** @param {LeasedEvent} event @param {() => number} ageMs of its pull @param {AbortSignal} stopped */
+    start(event: LeasedEvent, ageMs: () => number, stopped: AbortSignal): void;
+    /**
+     * Handles one event and stores the result. The lease began at an unknown time during the pull, so it is first confirmed
+     * if it may have expired, or may do so before keep extends it.
+     * @param {LeasedEvent} event @param {() => number} ageMs of its pull @param {AbortSignal} stopped
+     */
+    process(event: LeasedEvent, ageMs: () => number, stopped: AbortSignal): Promise<void>;
     /**
      * Runs the handler under its lease. The result is true to acknowledge, the options of a nack, or false if the expiry has counted as the failure.
      * @param {LeasedEvent} event @returns {Promise<boolean|object>}
@@ -50,6 +54,8 @@ export declare class ConsumerWorker {
     call(event: LeasedEvent, attempt: AbortController): Promise<any>;
     /** Extends a lease after each third of it. @param {LeasedEvent} event @param {AbortController} lost @param {AbortSignal} finished */
     keep({ receipt, lease_ms: leaseMs }: LeasedEvent, lost: AbortController, finished: AbortSignal): Promise<void>;
+    /** Like submit, for up to SETTLE_MS. @param {string} action @param {object} options @param {string} receipt */
+    submitInTime(action: string, options: object, receipt: string): Promise<any>;
     /**
      * Sends a receipt until its result is final or signal aborts, and returns the error, if any. It retries outside the
      * queue, so that a partition without a leader does not delay the receipts of others.

@@ -11,6 +11,7 @@ import traceback
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import timedelta
+from functools import partial
 from typing import Any, Protocol, TypeVar
 
 from . import _arguments
@@ -25,7 +26,8 @@ MAX_ERROR_BYTES = 1024
 MAX_LABEL_BYTES = 128
 STOP_CHECK_SECONDS = 0.1
 PULL_GRACE_SECONDS = 0.2  # for the last pull to return: nobody could release what an interrupted one has leased
-SETTLE_SECONDS = 30.0  # for which storing a result is retried
+SETTLE_SECONDS = 30.0  # for which storing a result or confirming a lease is retried
+MAX_CONFIRMATIONS = 2  # one can be late itself, and on a slow network all are
 OLD_NODE_SECONDS = 300.0  # for which fields that a node has rejected are omitted
 RECEIPT_STATUS = {"bad_receipt": 400, "no_such_consumer": 404, "lease_lost": 409}  # other errors are temporary
 
@@ -58,11 +60,23 @@ def read_options(name: str, concurrency: int, timeout: float | timedelta | None,
     return Options(name, concurrency, seconds, stop)
 
 
+class Stopwatch:
+    """Measures on both clocks: the monotonic one can stop during a suspend, and the wall clock can be set back."""
+
+    def __init__(self) -> None:
+        self._monotonic, self._wall = time.monotonic(), time.time()
+
+    @property
+    def seconds(self) -> float:
+        return max(time.monotonic() - self._monotonic, time.time() - self._wall)
+
+
 @dataclass
 class Lease:
     event: LeasedEvent
     receipt: str
     seconds: float
+    pull_age: Stopwatch  # the lease began at an unknown time during its pull
     renewed: float = field(default_factory=time.monotonic)
     give_up: float = math.inf  # when the handler times out
     outlasts_handler: bool = False  # it could not be extended, but expires only after give_up
@@ -103,13 +117,25 @@ class Consumer:
         """Leases events for up to free handlers."""
         began, label = time.monotonic(), _truncate(f"{socket.gethostname()}:{os.getpid()}", MAX_LABEL_BYTES)
         fields = {"limit": min(free, MAX_PULL_EVENTS)}
-        gaps, leases = yield from self._post("pull", fields, {"worker": label}, _read_pulled)
+        gaps, leases = yield from self._post("pull", fields, {"worker": label}, partial(_read_pulled, Stopwatch()))
         self._proven = True
         for gap in gaps:
             log.warning("consumer %s: events are missing: %s", self._options.name, gap)
         if not leases:
             yield pace_empty_poll(began)
         return leases
+
+    def admit(self, lease: Lease) -> Steps[bool]:
+        """Returns whether the handler may start. A worker that has stopped releases the event instead."""
+        try:
+            yield from self._confirm(lease)
+        except Error as error:
+            log.warning("%s: the lease was not confirmed, so the handler was not started: %s", self.where(lease), error)
+            return False
+        if self.stopped:
+            yield from self.release(lease)
+            return False
+        return True
 
     def begin(self, lease: Lease) -> None:
         """Starts the handler's timeout."""
@@ -151,6 +177,16 @@ class Consumer:
         event = lease.event
         return f"consumer {self._options.name}, event {event.offset} of {event.topic}, attempt {event.attempt}"
 
+    def _confirm(self, lease: Lease) -> Steps[None]:
+        """Extends a lease that may have expired, or may do so before keep first extends it."""
+        age = lease.pull_age
+        for _ in range(MAX_CONFIRMATIONS):
+            if self.stopped or age.seconds < lease.seconds * 2 / 3:
+                return
+            age, deadline = Stopwatch(), time.monotonic() + self._settle_seconds
+            yield from self._post("extend", {"receipts": [lease.receipt]}, {}, _read_result, deadline)
+            lease.renewed = time.monotonic()
+
     def _settle(self, action: str, lease: Lease, fields: dict[str, Any], newer: dict[str, str]) -> Steps[None]:
         body = {"receipts": [lease.receipt], **fields}
         try:
@@ -188,14 +224,14 @@ class Consumer:
         return (yield from self._post(action, fields, {}, read, deadline))
 
 
-def _read_pulled(page: Any) -> tuple[list[Gap], list[Lease]]:
-    return read_gaps(page), [_read_lease(envelope) for envelope in page["events"]]
+def _read_pulled(age: Stopwatch, page: Any) -> tuple[list[Gap], list[Lease]]:
+    return read_gaps(page), [_read_lease(envelope, age) for envelope in page["events"]]
 
 
-def _read_lease(envelope: Any) -> Lease:
+def _read_lease(envelope: Any, age: Stopwatch) -> Lease:
     fields = event_fields(envelope)
     event = LeasedEvent(attempt=envelope["attempt"], max_attempts=envelope.get("max_attempts"), **fields)
-    return Lease(event, envelope["receipt"], max(envelope.get("lease_ms", 0) / 1000, 1))
+    return Lease(event, envelope["receipt"], max(envelope.get("lease_ms", 0) / 1000, 1), age)
 
 
 def _read_result(response: Any) -> None:

@@ -85,9 +85,8 @@ class Worker:
     def _process(self, lease: Lease) -> None:
         handled: Future[None] = Future()
         try:
-            if self._consumer.stopped:
-                self._run(self._consumer.release(lease))
-            else:
+            admitted = self._run(self._consumer.admit(lease))
+            if admitted:
                 self._run(self._consumer.finish(lease, self._handle(lease, handled)))
         finally:
             self._free_slot(lease, handled)

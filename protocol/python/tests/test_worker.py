@@ -3,8 +3,11 @@ import queue
 import signal
 import sys
 import threading
+import time
 import unittest
+from collections.abc import Callable
 from concurrent.futures import Future, wait
+from types import SimpleNamespace
 
 import pushd
 from fake import HANG, PATIENCE, Case, background, envelope, problem
@@ -208,6 +211,58 @@ class Leases(WorkerCase):
             node.next("pull")
         self.join()
         self.assertEqual(released, [True])
+
+
+class LateLeases(WorkerCase):
+    """The worker's clocks advance while it waits for a response."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.ahead = {"monotonic": 0.0, "time": 0.0}
+        clocks = {name: lambda name=name: getattr(time, name)() + self.ahead[name] for name in self.ahead}
+        self.patch("pushd._leases.time", SimpleNamespace(**clocks))
+
+    def late(self, response: object, seconds: float = 100, clock: str = "time") -> Callable[[object], object]:
+        def respond(_: object) -> object:
+            self.ahead[clock] += seconds
+            return response
+
+        return respond
+
+    def course(self, pull: object, *extensions: object) -> tuple[int, list[str]]:
+        """Returns how often the handler ran, and the requests for the pulled event."""
+        self.stop.clear()
+        node, events = self.consumer(pull, lambda _: self.stop.set() or leased(), extend=extensions), []
+        self.start(node, events.append)
+        self.worker.result(PATIENCE)
+        settling = [seen for seen in node.seen if seen.action != "pull"]
+        return len(events), ["release" if seen.json.get("release") else seen.action for seen in settling]
+
+    def test_a_lost_lease_is_skipped_whichever_clock_shows_its_age(self) -> None:
+        for clock in self.ahead:
+            with self.subTest(clock), self.assertLogs("pushd", "WARNING") as logs:
+                self.assertEqual(self.course(self.late(leased(1), clock=clock), refused("lease_lost")), (0, ["extend"]))
+                self.assertIn("lease_lost", logs.output[0])
+
+    def test_a_lease_is_confirmed_if_it_could_expire_before_its_first_extension(self) -> None:
+        for seconds, want in (1800, ["ack"]), (2500, ["extend", "ack"]), (9000, ["extend", "ack"]):
+            self.assertEqual(self.course(self.late(leased(1, lease_ms=3_000_000), seconds), DONE), (1, want))
+
+    def test_a_temporary_failure_or_a_slow_network_only_delays_the_job(self) -> None:
+        for extensions in [refused("no_leader"), DONE], [(404, b"no backend"), DONE], [self.late(DONE)]:
+            self.assertEqual(self.course(self.late(leased(1)), *extensions), (1, ["extend", "extend", "ack"]))
+
+    def test_a_late_confirmation_is_repeated(self) -> None:
+        self.assertEqual(self.course(self.late(leased(1)), self.late(DONE), refused("lease_lost")), (0, ["extend"] * 2))
+
+    def test_a_lease_that_no_node_confirms_is_skipped(self) -> None:
+        self.patch("pushd._worker.SETTLE_SECONDS", 0.1)
+        runs, requests = self.course(self.late(leased(1)), refused("no_leader"))
+        self.assertEqual((runs, set(requests) - {"extend"}), (0, set()))
+
+    def test_a_stop_during_the_confirmation_releases_the_job(self) -> None:
+        course = self.course(self.late(leased(1)), lambda _: self.stop.set() or DONE)
+        self.assertEqual(course, (0, ["extend", "release"]))
 
 
 class Stopping(WorkerCase):

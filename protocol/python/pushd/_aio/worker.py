@@ -91,8 +91,8 @@ class Worker:
         self._slot_freed.notify()
 
     async def _process(self, lease: Lease) -> None:
-        if self._consumer.stopped:
-            await self._driver.run(self._consumer.release(lease))
+        admitted = await self._driver.run(self._consumer.admit(lease))
+        if not admitted:
             return
         self._consumer.begin(lease)
         handler = self._driver.tasks.spawn(self._handle(lease.event))

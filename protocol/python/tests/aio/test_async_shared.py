@@ -92,5 +92,9 @@ class Leases(OnAsyncClient, test_worker.Leases):
         super().patch("pushd._aio.worker.Worker._watch", watch)
 
 
+class LateLeases(OnAsyncClient, test_worker.LateLeases):
+    pass
+
+
 class Stopping(OnAsyncClient, test_worker.Stopping):
     test_a_keyboard_interrupt_waits_for_the_running_handlers = None  # test_async_worker has its own
