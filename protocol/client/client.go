@@ -98,7 +98,10 @@ func New(o Options) (*Client, error) {
 	if o.Dial == nil {
 		o.Dial = dialer.DialContext
 	}
-	c.connectBy(o.Dial)
+	c.connectBy(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := o.Dial(ctx, network, addr)
+		return conn, inspectable(err)
+	})
 	c.useProxy(http.ProxyFromEnvironment)
 	return c, nil
 }

@@ -116,7 +116,7 @@ func (w *worker) call(ctx context.Context, d LeasedEvent, result chan<- error) {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("panic: %v\n%s", cause, debug.Stack())
 		}
-		result <- err
+		result <- inspectable(err)
 	}()
 	err = w.handler(ctx, d)
 }

@@ -89,7 +89,7 @@ func (t *tokens) start(ctx context.Context, round *tokenRound, failed chan<- err
 				err = fmt.Errorf("panic: %v\n%s", cause, debug.Stack())
 			}
 			if err != nil && round.over.Err() == nil {
-				failed <- err
+				failed <- inspectable(err)
 			}
 		}()
 		err = t.call(ctx, round)
