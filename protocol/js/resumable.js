@@ -6,7 +6,7 @@ import { PlainWriter, RestartingWriter, endStream, lastPage } from "./stream-wri
 import { SILENCE_MS, Transcript, closedError, expiredError, isRestart, lastRestart, restartedError } from "./transcript.js";
 import { PushdError, SEGMENT, escapeSegment, onAbort, startTimer } from "./wire.js";
 
-/** @import { Client } from "./pushd.js" */
+/** @import { Client, Page, PushdEvent } from "./pushd.js" */
 
 /**
  * @typedef {object} ResumableStreamOptions
@@ -33,6 +33,7 @@ import { PushdError, SEGMENT, escapeSegment, onAbort, startTimer } from "./wire.
  */
 
 const PREFIX = /^[\w:~@=-]+(\.[\w:~@=-]+)*\.?$/; // a wildcard would read the streams of other prefixes
+const SHORT_STREAM_EVENTS = 1000; // up to which the search for a restart is too cheap to skip
 
 const contextArguments = signature("createResumableStreamContext", {
   options: record({
@@ -72,21 +73,37 @@ export function createResumableStreamContext(options) {
   const context = {
     createNewResumableStream: (id, makeStream, skipCharacters) => open(id).create(makeStream, skipCharacters, !options.restart),
     async resumeExistingStream(id, skipCharacters) {
-      const stream = open(id), state = await stream.state();
+      const stream = open(id);
+      const tail = await lastPage(options.client, stream.topic, undefined, replayEnded ? 2 : 1); // the id of an end has no number
+      const state = stateOf(tail);
       if (!state) return undefined;
-      return state === "DONE" && !replayEnded ? null : stream.read(skipCharacters);
+      return state === "DONE" && !replayEnded ? null : stream.read(skipCharacters, undefined, plainStartID(tail));
     },
     resumableStream: (id, makeStream, skipCharacters) => open(id).create(makeStream, skipCharacters, true).catch(async (err) => {
       if (err?.code !== "stream_exists") throw err;
       return await context.resumeExistingStream(id, skipCharacters) ?? null;
     }),
-    hasExistingStream: async (id) => open(id).state(),
+    hasExistingStream: async (id) => stateOf(await lastPage(options.client, open(id).topic)),
     stop: async (id) => void await endStream(options.client, open(id).topic, "stopped"),
   };
   return /** @type {any} */ (Object.fromEntries(Object.entries(METHODS).map(([name, parameters]) => {
     const check = signature(name, parameters);
     return [name, async (/** @type {unknown[]} */ ...args) => /** @type {any} */ (context)[name](...check(args))];
   })));
+}
+
+/** @param {Page} tail a stream's last events @returns {null | true | "DONE"} */
+function stateOf({ events, ended }) { return ended || events.at(-1)?.end ? "DONE" : events.length > 0 || null; }
+
+/**
+ * Returns the id that a long stream starts with if one plain writer has written all of it. A restart would have shifted
+ * that writer's numbers away from the offsets.
+ * @param {Page} tail the stream's last events @returns {string | undefined}
+ */
+function plainStartID({ events }) {
+  const last = events.filter(({ end }) => !end).pop();
+  if (!last || isRestart(last) || Number(last.offset) <= SHORT_STREAM_EVENTS) return undefined;
+  return last.id.endsWith(`.${last.offset}`) ? last.id.replace(/\d+$/, "1") : undefined;
 }
 
 /**
@@ -103,12 +120,6 @@ class StoredStream {
     this.topic = topic;
     this.options = options;
     this.client = options.client;
-  }
-
-  /** @returns {Promise<null | true | "DONE">} */
-  async state() {
-    const { events, ended } = await lastPage(this.client, this.topic);
-    return ended || events.at(-1)?.end ? "DONE" : events.length > 0 || null;
   }
 
   /**
@@ -136,9 +147,12 @@ class StoredStream {
     return stream;
   }
 
-  /** A stream of all chunks, which subscribes when it is first read. @param {number} [skipCharacters] @param {Attempt} [own] @returns {ReadableStream<string>} */
-  read(skipCharacters = 0, own = undefined) {
-    const cancelled = new AbortController(), chunks = this.chunks(skipCharacters, cancelled.signal, own);
+  /**
+   * A stream of all chunks, which subscribes when it is first read.
+   * @param {number} [skipCharacters] @param {Attempt} [own] @param {string} [startID] from plainStartID @returns {ReadableStream<string>}
+   */
+  read(skipCharacters = 0, own = undefined, startID = undefined) {
+    const cancelled = new AbortController(), chunks = this.chunks(skipCharacters, cancelled.signal, own, startID);
     return new ReadableStream({
       async pull(controller) {
         const { done, value } = await chunks.next();
@@ -150,15 +164,22 @@ class StoredStream {
     }, { highWaterMark: 0 });
   }
 
-  /** @param {number} skip characters @param {AbortSignal} cancelled @param {Attempt} [own] @returns {AsyncGenerator<string, void>} */
-  async *chunks(skip, cancelled, own) {
+  /** @param {number} skip characters @param {AbortSignal} cancelled @param {Attempt} [own] @param {string} [startID] @returns {AsyncGenerator<string, void>} */
+  async *chunks(skip, cancelled, own, startID) {
     if (own?.failed?.aborted) throw own.failed.reason;
     const { client, topic, options: { silenceMs = SILENCE_MS } } = this;
     let /** @type {unknown} */ failure = closedError(topic), /** @type {Transcript | undefined} */ transcript;
     let lastHarmless = skip > 0 ? 2 : Infinity; // a restart after this offset may replace text that the caller has; a queued job's is at 2
-    const subscription = client.subscribe(topic, { after: "earliest", onGap: async (gap) => (await located).survives(gap) || fail(expiredError(topic)) });
-    /** @type {Promise<Transcript>} */
-    const located = Promise.resolve(own?.restart ?? lastRestart(client, topic, subscription.closer.signal)).then((first) => new Transcript(topic, first));
+    const subscription = client.subscribe(topic, { after: "earliest", onGap: async (gap) => (await locate()).survives(gap) || fail(expiredError(topic)) });
+    /** @type {number | Promise<number> | undefined} the offset at which the text begins */
+    let restart = own?.restart;
+    /** @type {(first?: PushdEvent) => Promise<Transcript>} */
+    const locate = async (first) => {
+      const plain = first?.offset === 1 && first.id === startID && !isRestart(first);
+      restart ??= plain ? 0 : lastRestart(client, topic, subscription.closer.signal);
+      return new Transcript(topic, await restart);
+    };
+    if (!startID) locate(); // the search is certain, so it runs while the subscription opens
     /** @type {(err: unknown) => void} */
     const fail = (err) => { failure = err; subscription.close(); };
     const watch = () => silenceMs < Infinity && startTimer(() => fail(new PushdError("stream_stalled", `the stream ${topic} was silent for ${silenceMs} ms; its writer may have crashed`, 504)), silenceMs);
@@ -168,7 +189,7 @@ class StoredStream {
     try {
       for await (const event of subscription) {
         clearTimeout(timer);
-        transcript ??= await located;
+        transcript ??= await locate(event);
         if (subscription.closed) break;
         if (transcript.includes(event)) {
           if (isRestart(event) && Number(event.offset) > Math.min(lastHarmless, own?.restart ?? Infinity)) throw restartedError(topic);

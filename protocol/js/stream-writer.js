@@ -20,11 +20,11 @@ const LONGEST_HEARTBEAT_MS = 10000; // readers may have a shorter silenceMs than
 /**
  * The page with the last event. A replica without a leader may not know the stream yet, which must not pass for unknown.
  * @param {Client} client @param {string} topic @param {(page: Page) => unknown} [suffices] whether a page is current enough
- * @returns {Promise<Page>}
+ * @param {number} [count] of last events @returns {Promise<Page>}
  */
-export async function lastPage(client, topic, suffices = (page) => page.up_to_date || page.events.length) {
+export async function lastPage(client, topic, suffices = (page) => page.up_to_date || page.events.length, count = 1) {
   for (let attempt = 1; attempt <= STREAM_TRIES; attempt++) {
-    const page = await client.history(topic, { after: "-1" });
+    const page = await client.history(topic, { after: `-${count}` });
     if (suffices(page)) return page;
     await sleep(backoff(attempt));
   }

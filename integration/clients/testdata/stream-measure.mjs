@@ -32,9 +32,9 @@ async function cpu(release) {
   return user + system;
 }
 
-/** The time until a distant reader with an open connection has text. @param {string} id */
-async function firstText(release, id) {
-  const client = new release.Client({ url: distantURL });
+/** The time until a reader with an open connection has text. @param {string} id @param {string} [nodeURL] */
+async function firstText(release, id, nodeURL = distantURL) {
+  const client = new release.Client({ url: nodeURL });
   await client.history("idle");
   const ms = await elapsedMs(async () => {
     const reader = (await context(release, { client }).resumeExistingStream(id)).getReader();
@@ -69,9 +69,10 @@ async function* model() {
 const figures = { "cpu-ratio": await paired(21, cpu, (a, b) => a / b) };
 const distant = new current.Client({ url: distantURL }), trips = [], durations = [];
 for (let round = 0; round < 9; round++) trips.push(await elapsedMs(() => distant.history("idle")));
-for (const chunks of [100, 10000]) {
+for (const chunks of [100, 999, 10000]) {
   const id = await write(baseline, words(chunks));
   figures[`added-round-trips-at-${chunks}`] = await paired(9, (release) => firstText(release, id), (a, b) => (a - b) / median(trips));
+  figures[`loopback-ratio-at-${chunks}`] = await paired(9, (release) => firstText(release, id, url), (a, b) => a / b);
 }
 for (let round = 0; round < 5; round++) durations.push(await elapsedMs(() => write(current, model(), { restart: true })) / 2000);
 console.log(JSON.stringify({ ...figures, "restart-duration-ratio": median(durations) }));

@@ -8,9 +8,9 @@ export type WriterOptions = {
 /**
  * The page with the last event. A replica without a leader may not know the stream yet, which must not pass for unknown.
  * @param {Client} client @param {string} topic @param {(page: Page) => unknown} [suffices] whether a page is current enough
- * @returns {Promise<Page>}
+ * @param {number} [count] of last events @returns {Promise<Page>}
  */
-export declare function lastPage(client: Client, topic: string, suffices?: (page: Page) => unknown): Promise<Page>;
+export declare function lastPage(client: Client, topic: string, suffices?: (page: Page) => unknown, count?: number): Promise<Page>;
 /** @param {Client} client @param {string} topic @param {string} outcome @param {number} [ifMatch] @returns {Promise<Published>} */
 export declare function endStream(client: Client, topic: string, outcome: string, ifMatch?: number): Promise<Published>;
 /** Writes a new topic once, and ends it whatever happens. Each id ends with the event's intended offset, so chunks are sent without waiting. */

@@ -143,7 +143,7 @@ class Outbox:
     def _replaced(self, last_offset: int = 0) -> Steps[bool]:
         """Without a later restart, it raises if the topic was deleted. Expired events leave a last_offset."""
         last, _ = yield from last_event(self._cluster, self.topic, known=lambda _: False)  # from a current replica
-        restart, _ = yield from last_restart(self._cluster, self.topic)
+        restart = yield from last_restart(self._cluster, self.topic)
         if restart and restart.offset > self._first:
             return True
         deleted = last.epoch != self._epoch if last else last_offset == 0
@@ -348,8 +348,21 @@ def outcome_of(end: Event) -> Outcome:
     return "complete" if end.data == "complete" else "stopped"
 
 
-def last_restart(cluster: Cluster, topic: str) -> Steps[tuple[Event | None, bool]]:
-    """Returns the topic's last restart, and whether it has any start event or an end.
+def beginning(cluster: Cluster, topic: str, head: list[Event], tail: list[Event]) -> Steps[Event | None]:
+    """Returns the restart at which a reader begins. It searches only if the first and last events leave that open."""
+    last = next((event for event in reversed(tail) if not event.end), None)
+    if head and last:
+        restarts = [event for event in head if is_restart(event) and event.offset <= last.offset]
+        if head[-1].offset >= last.offset:
+            return restarts[-1] if restarts else None
+        stem = stem_of(head[0])
+        if stem and last.id == f"{stem}{last.offset}" and not restarts and not is_restart(last):
+            return None  # a restart would have shifted a plain writer's numbers away from the offsets
+    return (yield from last_restart(cluster, topic))
+
+
+def last_restart(cluster: Cluster, topic: str) -> Steps[Event | None]:
+    """Returns the topic's last restart.
 
     A page has room for the end, which passes every filter.
     """
@@ -359,32 +372,32 @@ def last_restart(cluster: Cluster, topic: str) -> Steps[tuple[Event | None, bool
         return [read_event(envelope) for envelope in page["events"]], older
 
     boundary: dict[str, str] | None = {"before": "latest"}
-    found = False
     while boundary:
         path = f"/v1/topics/{topic}/events?type=start&limit=2&{urlencode(boundary)}"
         events, boundary = yield from cluster.send(Request("GET", path), read)
-        found |= bool(events)
         for event in reversed(events):
             if is_restart(event):
-                return event, True
-    return None, found
-
-
-def first_event(cluster: Cluster, topic: str) -> Steps[Event | None]:
-    """Returns the oldest event that the topic retains."""
-    request = Request("GET", f"/v1/topics/{topic}/events?after=earliest&limit=1")
-    return cluster.send(request, lambda page: read_event(page["events"][0]) if page["events"] else None)
+                return event
+    return None
 
 
 def last_event(
     cluster: Cluster, topic: str, known: Callable[[Event], bool] = lambda _: True
 ) -> Steps[tuple[Event | None, bool]]:
     """Returns the topic's last stored event, and whether it has ended. That of a lagging replica must satisfy known."""
+    events, ended = yield from last_events(cluster, topic, 1, known)
+    return events[-1] if events else None, ended
 
-    def read(page: Any) -> tuple[Event | None, bool]:
-        last = read_event(page["events"][-1]) if page["events"] else None
-        if not page["up_to_date"] and not (last and known(last)):
+
+def last_events(
+    cluster: Cluster, topic: str, count: int, known: Callable[[Event], bool] = lambda _: True
+) -> Steps[tuple[list[Event], bool]]:
+    """Like last_event, for the last count events."""
+
+    def read(page: Any) -> tuple[list[Event], bool]:
+        events = [read_event(envelope) for envelope in page["events"]]
+        if not page["up_to_date"] and not (events and known(events[-1])):
             raise Error("no_leader", f"no node knows the state of the stream {topic}", 503)
-        return last, page.get("ended", False)
+        return events, page.get("ended", False)
 
-    return cluster.send(Request("GET", f"/v1/topics/{topic}/events?after=-1"), read)
+    return cluster.send(Request("GET", f"/v1/topics/{topic}/events?after=-{count}"), read)

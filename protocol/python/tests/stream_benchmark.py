@@ -49,9 +49,10 @@ async def write_cpu(client: Any) -> float:
 
 async def store(client: pushd.AsyncClient, chunks: int) -> str:
     topic = uuid4().hex
-    await client.publish(topic, "", type="start")
-    for _ in range(chunks // 100):
-        await client.request("/v1/events", method="POST", body=[{"topic": topic, "data": "word "}] * 100)
+    await client.publish(topic, "", type="start", id="w.1")
+    for first in range(2, chunks + 2, 100):
+        batch = [{"topic": topic, "data": "word ", "id": f"w.{offset}"} for offset in range(first, first + 100)]
+        await client.request("/v1/events", method="POST", body=batch)
     await client.end(topic, "complete")
     return topic
 

@@ -32,6 +32,30 @@ test("a reader pages past empty pages to the last restart, and reads a plain str
   assert.deepEqual(await drain(context({ client: refused }).resumeExistingStream(plain.id)), { text: "plain", error: null });
 });
 
+test("only a long stream whose numbers show one plain writer is read without a search", async () => {
+  const long = 1001, text = "x".repeat(long - 1), first = { ...start, id: "w.1" };
+  /** @type {(stem: string, after: number) => object} */
+  const chunk = (stem, after) => ({ id: `${stem}.${long + after}`, data: "new" });
+  for (const [name, head, tail, searches, want] of [
+    ["plain", first, [], 0, { text, error: null }],
+    ["a restart is last", first, [{ ...restart, id: `w.${long + 1}` }], 1, { text: "", error: null }],
+    ["another writer's numbers", first, [restart, chunk("v", 2)], 1, { text: "new", error: null }],
+    ["a replaced writer's chunk", first, [restart, chunk("w", 1)], 1, { text: "", error: "stream_failed" }],
+    ["a writer that begins with a restart", { ...restart, id: "w.1" }, [restart, chunk("w", 2)], 1, { text: "new", error: null }],
+    ["a restart that the numbers hide", first, [restart, chunk("w", 2)], 0, { text, error: "stream_restarted" }],
+  ]) {
+    const { id, topic } = newStream();
+    await store(topic, [head]);
+    await Promise.all([...text].map((data, n) => client.publish(topic, data, { id: `w.${n + 2}` })));
+    await store(topic, tail);
+    const asked = [], counting = intercepted((to) => void (/after=-|before=/.test(to) && asked.push(to)));
+    const open = await context({ client: counting, replayEnded: false }).resumeExistingStream(id);
+    await store(topic, [complete]);
+    assert.deepEqual([await drain(open), asked.splice(0).length], [want, 1 + searches], `${name}, open`);
+    assert.deepEqual([await drain(context({ client: counting }).resumeExistingStream(id)), asked.length], [want, 1 + searches], `${name}, ended`);
+  }
+});
+
 test("skipCharacters fails after a restart, but not in a first attempt", async () => {
   for (const [before, want] of [[[], "w"], [[start], "w"], [[restart, ...chunks("old")], ""]]) {
     const { id, topic } = newStream();

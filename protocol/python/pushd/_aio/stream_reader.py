@@ -5,8 +5,9 @@ from typing import NoReturn
 from .. import _arguments
 from .._cluster import POLL_WAIT, Cluster
 from .._errors import Error, InvalidArgument
+from .._events import Event
 from .._pages import Pages
-from .._streams import Outcome, Transcript, first_event, last_event, last_restart
+from .._streams import Outcome, Transcript, beginning, last_events
 from .driver import Driver
 from .tasks import Errand, join, stop
 
@@ -20,7 +21,7 @@ class StreamReader:
         self._pages = Pages(cluster, self._topic, "earliest")
         self._transcript = Transcript(self._topic)
         self._fetching = Errand(driver.tasks, self._fetch)
-        self._found = False
+        self._found = False  # until then, the pending events may be of a replaced attempt
         self._failure: Error | None = None  # of the stream itself, so every later read raises it
 
     @property
@@ -46,11 +47,11 @@ class StreamReader:
             self._driver.tasks.check_open()
             if self._failure:
                 raise self._failure
-            if self._pages.pending:
+            if self._found and self._pages.pending:
                 text = self._take()
                 if text:
                     return text
-            elif self._pages.ended:
+            elif self._found and self._pages.ended:
                 raise self._transcript.gone()
             else:
                 await self._fetching.wait()
@@ -68,9 +69,13 @@ class StreamReader:
             raise
 
     async def _fetch(self) -> None:
-        if not self._found:
+        if self._found:
+            await self._poll_in_time()
+        else:
             await self._find_beginning()
             self._found = True
+
+    async def _poll_in_time(self) -> None:
         polling = self._driver.tasks.spawn(self._poll())
         try:
             if not await join(polling, self._silence):
@@ -81,15 +86,19 @@ class StreamReader:
             await stop(polling)
 
     async def _find_beginning(self) -> None:
-        restart, found = await self._driver.run(last_restart(self._cluster, self._topic))
-        if restart:
-            first = restart if restart.offset == 1 else await self._driver.run(first_event(self._cluster, self._topic))
+        tail, ended = await self._driver.run(last_events(self._cluster, self._topic, 2))  # an end's id has no number
+        if not tail and not ended:
+            raise Error("no_such_topic", f"there is no stream {self._topic}", 404)
+        await self._poll_in_time()
+        head = [item for item in reversed(self._pages.pending) if isinstance(item, Event) and item.offset]
+        restart = await self._driver.run(beginning(self._cluster, self._topic, head, tail))
+        if not restart:
+            return
+        self._transcript = Transcript(self._topic, restart.offset, head[0] if head else None)
+        if any((event.epoch, event.offset) == (restart.epoch, restart.offset) for event in head):
+            self._pages.pending = [event for event in reversed(head) if event.offset > restart.offset]
+        else:
             self._pages = Pages(self._cluster, self._topic, restart.cursor)
-            self._transcript = Transcript(self._topic, restart.offset, first)
-        elif not found:  # its start may have expired, or the replica may lag
-            last, ended = await self._driver.run(last_event(self._cluster, self._topic))
-            if not last and not ended:
-                raise Error("no_such_topic", f"there is no stream {self._topic}", 404)
 
     async def _poll(self) -> None:
         """Returns at any event, such as a heartbeat."""

@@ -12,6 +12,7 @@ from pushd._streams import MAX_EVENT_CHARACTERS, MAX_UNACKNOWLEDGED_CHUNKS
 VECTORS = json.loads((Path(__file__).parents[3] / "wire/testdata/streams.json").read_bytes())
 START = envelope(1, id="w.1", type="start", data="")
 RESTART = envelope(3, type="start", data="restart", cursor="C3")
+OLD, NEW = envelope(2, id="w.2", data="old"), envelope(4, data="new")
 
 
 class FalsyError(Exception):
@@ -191,11 +192,42 @@ class Reading(AsyncCase):
         end = envelope(5, data="complete", end=True)
         older = {"has_older": True, "epoch": 7}
         backward = [events(end, before=5, **older), events(before=4, **older), events(RESTART, before=3, **older)]
-        reader = self.read(*backward, events(START), events(envelope(4, data="new"), end))
+        reader = self.read(events(end), events(START), *backward, events(envelope(4, data="new"), end))
         self.assertEqual(await text_of(reader), ("new", None))
         asked = [[seen.query.get(name) for name in ("before", "epoch", "after")] for seen in self.fake.seen]
-        self.assertEqual(asked[:3], [[["latest"], None, None], [["5"], ["7"], None], [["4"], ["7"], None]])
-        self.assertEqual(asked[3:], [[None, None, ["earliest"]], [None, None, ["C3"]]])
+        self.assertEqual(asked[2:5], [[["latest"], None, None], [["5"], ["7"], None], [["4"], ["7"], None]])
+        self.assertEqual(asked[:2] + asked[5:], [[None, None, [after]] for after in ("-2", "earliest", "C3")])
+
+    async def test_a_long_plain_stream_needs_no_search(self) -> None:
+        last = envelope(5000, id="w.5000", data="z")
+        for tail in [last], [last, envelope(5001, end=True)]:
+            reader = self.read(events(*tail), events(START, OLD))
+            self.assertEqual(await anext(reader), "old")
+            self.assertEqual([seen.query.get("after") for seen in self.fake.seen], [["-2"], ["earliest"]])
+
+    async def test_a_long_stream_is_searched_unless_its_numbers_show_one_plain_writer(self) -> None:
+        for head, last in (
+            ([START, OLD], {"id": "v.5000"}),
+            ([START, OLD], {"id": "w.4999"}),
+            ([START, OLD], {"id": "w.5000", "type": "start", "data": "restart"}),
+            ([START | {"data": "restart"}, OLD], {"id": "w.5000"}),
+            ([START | {"id": "s"}, OLD], {"id": "5000"}),
+            ([OLD], {"id": "w.5000"}),
+        ):
+            with self.subTest(head=head, last=last):
+                reader = self.read(events(envelope(5000, **last)), events(*head), events(RESTART), events(NEW))
+                self.assertEqual(await anext(reader), "new")
+
+    async def test_the_first_page_is_not_read_again_after_its_restart(self) -> None:
+        for last, requests in (NEW, 2), (envelope(5000), 3):
+            reader = self.read(events(last), events(START, OLD, RESTART, NEW), events(RESTART))
+            self.assertEqual((await anext(reader), len(self.fake.seen)), ("new", requests))
+
+    async def test_a_search_that_fails_does_not_reveal_replaced_text(self) -> None:
+        tail, refusal = events(NEW), problem(403, "forbidden")
+        reader = self.read(tail, events(START, OLD), refusal, tail, events(RESTART), events(NEW))
+        await self.assert_raises("forbidden", anext(reader))
+        self.assertEqual(await anext(reader), "new")
 
     async def test_a_restart_discards_half_a_surrogate_pair(self):
         chunks = envelope(2, id="w.2", data="\ud83d"), RESTART, envelope(4, data="new"), envelope(5, end=True)
