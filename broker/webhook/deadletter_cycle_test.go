@@ -124,3 +124,15 @@ func TestAPublishersHeaderCannotPreventADeadLetter(t *testing.T) {
 		w.wantDead(1)
 	})
 }
+
+func TestAnArchiverOfAChainKeepsEveryDeadLetter(t *testing.T) {
+	testWorkers(t, 2, protocol.ConsumerSpec{Topics: []string{"unused"}}, func(t *testing.T, w *workers) {
+		r := rejecters{consumers: append(chainOf("orders", 2), "$consumer.dead.c0 $consumer.dead.c1")}
+		deadTopics := r.register(w)
+		w.publish("orders", "x")
+		r.rejectAll(w)
+		if got := len(w.read(deadTopics[2])); got != 2 {
+			t.Errorf("got %d dead letters of the archiver, want 2", got)
+		}
+	})
+}

@@ -34,10 +34,26 @@ func viaHeaders(failed *broker.Record) []protocol.Header {
 	return []protocol.Header{{Name: deadPrefix + "via", Value: strings.Join(append(viaOf(failed), failed.Topic), " ")}}
 }
 
-// wouldCirculate reports whether a failed event must get neither a dead letter nor a state event: it is the recipient's
-// own dead letter, or results from a failure that the recipient also gets from an earlier topic.
-func (t *target) wouldCirculate(e *broker.Record) bool {
-	via := viaOf(e)
+// isEcho reports whether an event is the recipient's own dead letter, or results from a failure that the recipient also
+// gets from an earlier topic. If an echo fails, it gets no state event.
+func (t *target) isEcho(e *broker.Record) bool {
 	selected := func(topic string) bool { return matching.Covers(t.selectors, topic) }
-	return e.Topic == registration.DeadTopic(t.hook) || len(via) >= maxVia || slices.ContainsFunc(via, selected)
+	return e.Topic == registration.DeadTopic(t.hook) || slices.ContainsFunc(viaOf(e), selected)
+}
+
+// wouldCirculate reports whether a failed event must get no dead letter: it is an echo, and its dead letter would be
+// delivered in turn.
+func (d *Dispatcher) wouldCirculate(to *target, e *broker.Record) bool {
+	return len(viaOf(e)) >= maxVia || to.isEcho(e) && d.hasRecipient(registration.DeadTopic(to.hook))
+}
+
+func (d *Dispatcher) hasRecipient(topic string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, e := range d.endpoints {
+		if matching.Covers(e.selectors, topic) {
+			return true
+		}
+	}
+	return false
 }
