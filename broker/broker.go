@@ -79,6 +79,8 @@ type Options struct {
 	CommitInterval time.Duration
 	// Fatal is called when a segment can't be written: the node must stop. nil panics.
 	Fatal func(error)
+	// MakeRoom is called when a write to a segment finds the disk full. The write is then repeated. It may be nil.
+	MakeRoom func()
 	// Answered is called for each batch of answered publishes, with the latency of the oldest; nil: it is not measured.
 	Answered func(took time.Duration)
 	// Protocol returns the peer protocol version that all nodes speak; nil means that of this build.
@@ -231,7 +233,7 @@ func (b *Broker) ensureReplica(id uint16) *replica.Replica {
 		p = replica.New(replica.Options{
 			ID: id, Dir: filepath.Join(o.Dir, fmt.Sprintf("p%04d", id)), TailBytes: o.TailBytes, Catalog: b.catalog.Load,
 			Guarded: o.Catalog != nil, Has: o.has, Now: o.Now, Fatal: o.Fatal, Waker: b.hub.NewWaker(), Budget: b.budget,
-			SegmentBytes: o.SegmentBytes,
+			SegmentBytes: o.SegmentBytes, MakeRoom: o.MakeRoom,
 		})
 		b.partitions[id] = p
 	}

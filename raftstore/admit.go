@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"fmt"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -107,6 +108,10 @@ func (s *Store) accepted() (admitted, unapplied int64) {
 	}
 	return admitted, unapplied
 }
+
+// ReleaseReserve removes the reserve file, for a state machine that has no room to apply an entry. The log grows by whole
+// segments, so on a small disk it can take the space of accepted commands.
+func (s *Store) ReleaseReserve() { s.disk.RemoveReserve(syscall.ENOSPC) }
 
 // Writable returns an error if the disk is too full for new commands. Groups can still be read, led, and change their
 // members.

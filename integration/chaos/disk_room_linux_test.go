@@ -63,12 +63,8 @@ func missADeletion(t *testing.T) (first, away *harness.Process) {
 func wantRefill(first, away *harness.Process) {
 	topics := topicPerPartition(6)
 	away.Start()
-	away.WaitUpTo(3*time.Minute, "a refilled replica", func() error {
-		if !strings.Contains(away.Stderr.String(), "an emptied replica has caught up") {
-			return errors.New("its log does not say so")
-		}
-		return nil
-	})
+	away.WaitUpTo(3*time.Minute, "a refilled replica", func() error { return away.Check("/readyz") })
+	away.WaitSaid("an emptied replica has caught up")
 	first.WaitWhole(3)
 	first.Kill()
 	for _, topic := range topics[:3] {
@@ -79,33 +75,59 @@ func wantRefill(first, away *harness.Process) {
 	}
 }
 
-func TestFastPublishersDoNotStopANodeWithASmallDisk(t *testing.T) {
-	t.Parallel()
-	disk, p := newLoopDisk(t, 1024), harness.NewNode(t, "n1", "--partitions", "12")
-	p.Dir = filepath.Join(disk.dir, "data")
-	p.Serve()
-	fill(p, 400)
+// flood has 64 clients publish large events to a node, until each gets an error with a text or done returns true.
+func flood(p *harness.Process, text string, done func() bool) {
 	topics, data := topicPerPartition(96), strings.Repeat("x", 1000<<10)
 	var publishers sync.WaitGroup
 	for client := range 64 {
 		publishers.Go(func() {
-			for i := 0; i < 400 && !p.HasEnded(); i++ {
-				_, response, _ := p.Post(t.Context(), topics[(client+i)%len(topics)], data)
-				if strings.Contains(string(response), "disk_full") {
+			for i := range 400 {
+				_, response, _ := p.Post(p.T.Context(), topics[(client+i)%len(topics)], data)
+				if strings.Contains(string(response), text) || done() {
 					return
 				}
 			}
-			t.Errorf("publisher %d never got disk_full", client)
+			p.T.Errorf("publisher %d never got %s", client, text)
 		})
 	}
 	publishers.Wait()
+}
+
+func TestFastPublishersDoNotStopANodeWithASmallDisk(t *testing.T) {
+	t.Parallel()
+	dir, p := disks.Small(t, 400), harness.NewNode(t, "n1", "--partitions", "12")
+	p.Dir = dir
+	p.Serve()
+	flood(p, "disk_full", p.HasEnded)
 	if p.HasEnded() {
 		t.Fatalf("the node has exited:\n%s", p.Stderr)
 	}
 	p.Kill()
 	p.Serve()
 	p.Put("/v1/policies/even.*", `{"max_events":1}`)
-	p.WaitFor("room for an event", func() bool { return p.TryPublish(topics[0], "room") })
+	p.WaitFor("room for an event", func() bool { return p.TryPublish("t", "room") })
+}
+
+// A leader with room goes on until its followers are full. The margin of such a disk is less than a segment of the log.
+func TestFastPublishersDoNotStopFollowersWithSmallDisks(t *testing.T) {
+	t.Parallel()
+	dirs := []string{disks.Small(t, 2000), disks.Small(t, 300), disks.Small(t, 300)}
+	nodes := harness.NewNodes(t, len(dirs), "--partitions", "12")
+	for i, p := range nodes {
+		p.Dir = dirs[i]
+	}
+	harness.ServeCluster(nodes)
+	flood(nodes[0], `"code"`, func() bool { return slices.ContainsFunc(nodes, (*harness.Process).HasEnded) })
+	for _, p := range nodes[1:] {
+		if p.HasEnded() {
+			t.Fatalf("%s has exited:\n%s", p.Name, p.Stderr)
+		}
+		err := syscall.Mount("", filepath.Dir(p.Dir), "", syscall.MS_REMOUNT, "size=2000m")
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	nodes[0].WaitWhole(len(nodes))
 }
 
 func TestANodeWithoutInodesAsksForRoomAndKeepsItsEvents(t *testing.T) {

@@ -217,6 +217,7 @@ func (n *Node) openStore() error {
 		Catalog: n.catalog, Protocol: n.control.Spoken, RaiseFloor: n.control.RaiseFloor, CommitInterval: n.cfg.CommitInterval,
 		Provisional: func() bool { return n.clock.State() != clock.Known },
 		DiskDelay:   n.control.DiskDelay,
+		MakeRoom:    n.control.MakeRoom,
 		RewriteRate: n.cfg.TransferMiB << 20 / 2, // each byte is read and written
 	}
 	if n.cfg.network.broker != nil {
