@@ -69,7 +69,9 @@ func (p *groupTransport) admitAppend(in *inbound, q *raft.AppendEntriesRequest) 
 	return nil
 }
 
-func (g *Group) hasEntry(e *raft.Log) bool { return g.log.TermOf(e.Index) == e.Term }
+func (g *Group) hasEntry(e *raft.Log) bool {
+	return e.Index <= g.Applied() || g.log.TermOf(e.Index) == e.Term
+}
 
 // checkRoom returns an error if the disk is too full for a write, or will be once it has the accepted commands. counted
 // is the write's own part of those. It is left out, so that only a full disk refuses a write for long.

@@ -92,7 +92,7 @@ func TestAFollowerCatchesUpAsFarAsItsDiskAllows(t *testing.T) {
 				nodes := newCluster(t, 3, func(o *Options) {
 					o.FS, o.SegmentBytes = memdisk.New(), 16*scaledSegment
 					if o.NodeID == late {
-						o.FS = small
+						o.FS, o.SnapshotBytes = small, commandBytes // its log soon lacks what the leader sends again
 					}
 				})
 				for _, id := range []string{"node-2", "node-3"} {

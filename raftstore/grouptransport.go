@@ -288,16 +288,19 @@ func (p *groupTransport) acceptTransfer(in inbound) error {
 	return p.queue(in)
 }
 
-// matchSnapshot removes the previous entry from an append if that entry ends the snapshot and precedes the log.
-// hashicorp/raft would look for it in the log and reject the append, and the leader would resend its snapshot forever.
+// matchSnapshot removes what the snapshot covers from an append whose previous entry has left the log. Those entries are
+// committed, so they match the leader's. hashicorp/raft would look for them in the log, and reject the append forever.
 func matchSnapshot(g *Group, command any) {
 	q, ok := command.(*raft.AppendEntriesRequest)
-	if !ok || len(q.Entries) == 0 || g.log.First() != q.PrevLogEntry+1 {
+	if !ok || len(q.Entries) == 0 || g.log.TermOf(q.PrevLogEntry) != 0 {
 		return
 	}
-	if m := g.snapshots.newest(); m != nil && m.Index == q.PrevLogEntry && m.Term == q.PrevLogTerm {
-		q.PrevLogEntry, q.PrevLogTerm = 0, 0
+	m := g.snapshots.newest()
+	if m == nil || q.PrevLogEntry > m.Index || q.PrevLogEntry == m.Index && q.PrevLogTerm != m.Term {
+		return
 	}
+	covered := min(m.Index-q.PrevLogEntry, uint64(len(q.Entries)))
+	q.PrevLogEntry, q.PrevLogTerm, q.Entries = 0, 0, q.Entries[covered:]
 }
 
 // answerWhileBusy answers the leader's heartbeat in place of the main loop, which may be installing a snapshot or waiting for
