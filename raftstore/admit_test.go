@@ -2,11 +2,14 @@ package raftstore
 
 import (
 	"errors"
+	"io"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/pushd/pushd/raftstore/disk/memdisk"
 )
@@ -117,4 +120,49 @@ func TestAFollowerCatchesUpAsFarAsItsDiskAllows(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestASmallDiskKeepsRoomForALogSegmentOnlyWithoutItsReserve(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := newFiniteNode(t, 1, func(o *Options) { o.MinFree = 30 * scaledMiB })
+		n.leader(0)
+		for _, want := range []error{nil, ErrDiskFull} {
+			n.disk.leave(scaledSegment + scaledMiB)
+			n.store.disk.Measure(time.Now())
+			_, err := n.groups[0].Propose(t.Context(), []byte("x"))
+			if !errors.Is(err, want) {
+				t.Errorf("got %v, want %v", err, want)
+			}
+			n.store.ReleaseReserve()
+		}
+	})
+}
+
+// unrestorable is a state machine that can read no snapshot.
+type unrestorable struct{ *echo }
+
+func (unrestorable) Restore(io.Reader, string) error { return errors.New("unreadable") }
+
+func TestASnapshotThatWasNotRestoredMatchesNoAppend(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *Options) { o.SnapshotBytes = 1 << 10 })
+		for _, id := range []string{"node-2", "node-3"} {
+			c.open(id, 1, c.ids())
+		}
+		for range 4 {
+			c.propose(1, strings.Repeat("x", 200))
+		}
+		c.snapshot(c.leader(1).groups[1])
+		g, err := c.nodes["node-1"].store.OpenGroup(1, unrestorable{newEcho()}, c.ids())
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		m := g.snapshots.newest()
+		q := &raft.AppendEntriesRequest{PrevLogEntry: m.Index, PrevLogTerm: m.Term, Entries: []*raft.Log{{Index: m.Index + 1, Term: m.Term}}}
+		matchSnapshot(g, q)
+		if q.PrevLogEntry != m.Index {
+			t.Error("the replica would accept entries after a snapshot that it could not restore")
+		}
+	})
 }

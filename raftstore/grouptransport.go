@@ -296,7 +296,10 @@ func matchSnapshot(g *Group, command any) {
 		return
 	}
 	m := g.snapshots.newest()
-	if m == nil || q.PrevLogEntry > m.Index || q.PrevLogEntry == m.Index && q.PrevLogTerm != m.Term {
+	if m == nil || g.raft.AppliedIndex() < m.Index { // a received snapshot is the newest even if its restore has failed
+		return
+	}
+	if q.PrevLogEntry > m.Index || q.PrevLogEntry == m.Index && q.PrevLogTerm != m.Term {
 		return
 	}
 	covered := min(m.Index-q.PrevLogEntry, uint64(len(q.Entries)))

@@ -65,6 +65,15 @@ func (d *Space) least(total int64) int64 {
 	return min(total/10, defaultMinFree)
 }
 
+// margin returns the number of free bytes below which the disk is [Full]. Without the reserve file, they also have to
+// cover the log's next segment, as far as the minimum allows.
+func (d *Space) margin(least int64) int64 {
+	if d.reserving.Load() {
+		return least / noRoomPart
+	}
+	return max(least/noRoomPart, min(d.reserve+d.reserve/4, least-least/noRoomPart))
+}
+
 // Free returns the number of free bytes, and the number below which no events are taken. Both are 0 if the file system
 // can not tell.
 func (d *Space) Free() (free, least int64) {
@@ -86,13 +95,13 @@ func (d *Space) Measure(now time.Time) Level {
 	least := d.least(total)
 	before, next := Level(d.state.Load()), Enough
 	switch {
-	case free < least/noRoomPart:
+	case free < d.margin(least):
 		next = Full
 	case free < least, before != Enough && free < least+least/10: // a tenth more is needed to leave Low, so that the level does not change back and forth
 		next = Low
 	}
 	d.free.Store(free)
-	d.spare.Store(free - least/noRoomPart)
+	d.spare.Store(free - d.margin(least))
 	if d.state.CompareAndSwap(int32(before), int32(next)) && before != next {
 		d.report(next, free, least)
 	}
@@ -110,7 +119,7 @@ func (d *Space) report(now Level, free, least int64) {
 	case Low:
 		d.log.Error("the disk is nearly full: this node rejects new events until space is freed; subscribers are unaffected", "free", free, "least", least, "dir", d.dir)
 	case Full:
-		d.log.Error("the disk is full: this node only votes until space is freed; subscribers are unaffected", "free", free, "least", least/noRoomPart, "dir", d.dir)
+		d.log.Error("the disk is full: this node only votes until space is freed; subscribers are unaffected", "free", free, "least", d.margin(least), "dir", d.dir)
 	}
 }
 
