@@ -9,15 +9,35 @@ import (
 // spareCatchUpPages lets a small backup catch up with a burst, and gives each partition several turns.
 const spareCatchUpPages = 50
 
+// pageBudget returns the page at which the backup has read as many pages again, plus those that some events fill.
+func (b *backup) pageBudget(events uint64) uint64 {
+	return 2*b.pages + events/protocol.MaxPageEvents + spareCatchUpPages
+}
+
+// passExpired lists the topics again, and stops waiting for events that are gone. The first list may have counted
+// events that had just expired when the read began, for which the read reports no gap.
+func (b *backup) passExpired(ctx context.Context) error {
+	return b.admin.eachTopic(ctx, "", func(t *protocol.TopicInfo) {
+		gone := protocol.Gap{Topic: t.Topic, Epoch: t.Epoch, To: t.LastOffset}
+		if t.Events > 0 {
+			gone.To = max(t.FirstOffset, 1) - 1
+		}
+		if gone.To > 0 {
+			b.topics.passGap(&gone)
+			b.noteRemoval()
+		}
+	})
+}
+
 // saveReplacements reads on until it has an event of each topic whose listed events were replaced by newer ones.
-// Publishers may replace those too, without end. So it reads at most as many pages as the backup has read already, plus
-// those that the cluster's events fill. Afterwards, the missed topics are those that it gave up.
+// Publishers may replace those too, without end, so it has a budget. Afterwards, the missed topics are those that it
+// gave up.
 func (b *backup) saveReplacements(ctx context.Context) error {
 	retained, err := b.forgetEmptied(ctx)
 	if err != nil || len(b.topics.missed) == 0 {
 		return err
 	}
-	lastPage := 2*b.pages + retained/protocol.MaxPageEvents + spareCatchUpPages
+	lastPage := b.pageBudget(retained)
 	err = b.saveUntil(ctx, func() bool { return len(b.topics.missed) == 0 || b.pages >= lastPage })
 	if err != nil {
 		return err

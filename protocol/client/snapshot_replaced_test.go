@@ -75,3 +75,23 @@ func TestABackupDoesNotReadOnForATopicThatIsGone(t *testing.T) {
 		}
 	}
 }
+
+func TestABackupEndsAlthoughAListedEventExpiredBeforeItsRead(t *testing.T) {
+	for _, others := range []int{3, 150} { // the second takes more pages than the budget
+		var s backupSource
+		s.publish("expired")
+		s.log[0].hidden = true
+		s.publish(slices.Repeat([]string{"a"}, others)...)
+		s.before = func(path string) {
+			s.outpace(path, "other")
+			if len(s.requests) == 20 {
+				s.remove("expired", protocol.GapExpired)
+			}
+		}
+		got, _ := s.backUp(t, BackupOptions{})
+		wantSaved(t, got, fmt.Sprint("a/", others))
+		if s.result.UnsavedTopics != 0 {
+			t.Errorf("got %+v, want no unsaved topic", s.result)
+		}
+	}
+}

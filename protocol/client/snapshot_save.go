@@ -272,7 +272,17 @@ func (b *backup) saveRemainingEvents(ctx context.Context) error {
 	if b.topics.events+b.Events == 0 && b.topics.allRead() {
 		return nil
 	}
-	return b.saveUntil(ctx, b.topics.allRead)
+	for {
+		lastPage := b.pageBudget(b.topics.events)
+		err := b.saveUntil(ctx, func() bool { return b.topics.allRead() || b.pages >= lastPage })
+		if err != nil || b.topics.allRead() || b.pages < lastPage {
+			return err
+		}
+		err = b.passExpired(ctx)
+		if err != nil {
+			return err
+		}
+	}
 }
 
 // saveUntil reads for listed events until done returns true. If it is up to date before that, it reads once more after

@@ -29,7 +29,8 @@ type backupSource struct {
 
 type sourceEvent struct {
 	wire.Envelope
-	gone protocol.GapReason
+	gone   protocol.GapReason
+	hidden bool // a read has neither the event nor a gap
 }
 
 const sourcePage = 2
@@ -91,7 +92,7 @@ func (s *backupSource) read(selectors []string, after string) (page wire.Page) {
 	to := min(from+sourcePage, end)
 	for _, e := range s.log[from:to] {
 		switch {
-		case !isSaved(selectors, e.Topic), !protocol.IsSystemTopic(e.Topic) && !slices.Contains(selectors, "**"):
+		case e.hidden, !isSaved(selectors, e.Topic), !protocol.IsSystemTopic(e.Topic) && !slices.Contains(selectors, "**"):
 		case e.gone != "":
 			page.Gaps = append(page.Gaps, protocol.Gap{Topic: e.Topic, Epoch: e.Epoch, From: e.Offset, To: e.Offset, Reason: e.gone})
 		default:
