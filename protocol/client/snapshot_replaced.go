@@ -2,16 +2,19 @@ package client
 
 import (
 	"context"
+	"maps"
 
 	"github.com/pushd/pushd/protocol"
 )
 
-// spareCatchUpPages lets a small backup catch up with a burst, and gives each partition several turns.
-const spareCatchUpPages = 50
+const (
+	spareCatchUpPages = 50      // lets a small backup catch up with a burst, and gives each partition several turns
+	pageBytes         = 1 << 20 // after which a server ends a page
+)
 
 // pageBudget returns the page at which the backup has read as many pages again, plus those that some events fill.
-func (b *backup) pageBudget(events uint64) uint64 {
-	return 2*b.pages + events/protocol.MaxPageEvents + spareCatchUpPages
+func (b *backup) pageBudget(events, bytes uint64) uint64 {
+	return 2*b.pages + events/protocol.MaxPageEvents + bytes/pageBytes + spareCatchUpPages
 }
 
 // passExpired lists the topics again, and stops waiting for events that are gone. The first list may have counted
@@ -33,11 +36,13 @@ func (b *backup) passExpired(ctx context.Context) error {
 // Publishers may replace those too, without end, so it has a budget. Afterwards, the missed topics are those that it
 // gave up.
 func (b *backup) saveReplacements(ctx context.Context) error {
-	retained, err := b.forgetEmptied(ctx)
+	events, bytes, err := b.forgetEmptied(ctx)
 	if err != nil || len(b.topics.missed) == 0 {
 		return err
 	}
-	lastPage := b.pageBudget(retained)
+	b.replaced = maps.Clone(b.topics.missed)
+	defer func() { b.replaced = nil }()
+	lastPage := b.pageBudget(events, bytes)
 	err = b.saveUntil(ctx, func() bool { return len(b.topics.missed) == 0 || b.pages >= lastPage })
 	if err != nil {
 		return err
@@ -45,23 +50,29 @@ func (b *backup) saveReplacements(ctx context.Context) error {
 	if b.pages < lastPage {
 		clear(b.topics.missed) // the read is up to date, so the rest had no events
 	}
-	_, err = b.forgetEmptied(ctx)
+	_, _, err = b.forgetEmptied(ctx)
 	return err
 }
 
+// skips reports whether saveReplacements leaves an event out. A restore discards a topic's events before a gap, so one
+// that is saved whole must get no later ones. The topics of failures are still being read.
+func (b *backup) skips(e *protocol.Event) bool {
+	return b.replaced != nil && !b.replaced[b.topics.key(e.Topic, e.Epoch)] && !isFailureTopic(e.Topic)
+}
+
 // forgetEmptied keeps only the missed topics that still have events, which a gap does not tell. If any were missed, it
-// lists all topics again, and returns the number of their events.
-func (b *backup) forgetEmptied(ctx context.Context) (retained uint64, err error) {
+// lists all topics again, and returns the number and size of their events.
+func (b *backup) forgetEmptied(ctx context.Context) (events, bytes uint64, err error) {
 	if len(b.topics.missed) == 0 {
-		return 0, nil
+		return 0, 0, nil
 	}
 	replaced := map[uint64]bool{}
 	err = b.admin.eachTopic(ctx, "", func(t *protocol.TopicInfo) {
-		retained += t.Events
+		events, bytes = events+t.Events, bytes+t.Bytes
 		if key := b.topics.key(t.Topic, t.Epoch); t.Events > 0 && b.topics.missed[key] {
 			replaced[key] = true
 		}
 	})
 	b.topics.missed = replaced
-	return retained, err
+	return events, bytes, err
 }

@@ -63,12 +63,10 @@ func TestABackupDoesNotReadOnForATopicThatIsGone(t *testing.T) {
 	for _, reason := range []protocol.GapReason{protocol.GapExpired, protocol.GapDeleted} {
 		var s backupSource
 		s.publish("a", "a", "a", "gone")
-		s.before = func(path string) {
-			if path == webhookBackupsPath && slices.ContainsFunc(s.requests, func(r string) bool { return strings.HasPrefix(r, "/v1/events") }) {
-				s.remove("gone", reason)
-				s.publish("a", "a", "a")
-			}
-		}
+		s.onceListed(func() {
+			s.remove("gone", reason)
+			s.publish("a", "a", "a")
+		})
 		got, _ := s.backUp(t, BackupOptions{Webhooks: true})
 		if want := "[a/1 a/2 a/3]"; fmt.Sprint(got) != want || s.result.UnsavedTopics != 0 {
 			t.Errorf("%s: got %v and %+v, want %s and no unsaved topic", reason, got, s.result, want)
@@ -94,4 +92,42 @@ func TestABackupEndsAlthoughAListedEventExpiredBeforeItsRead(t *testing.T) {
 			t.Errorf("got %+v, want no unsaved topic", s.result)
 		}
 	}
+}
+
+// onceListed makes a change after a backup with webhooks has listed the topics.
+func (s *backupSource) onceListed(change func()) {
+	s.before = func(path string) {
+		if path == webhookBackupsPath && slices.ContainsFunc(s.requests, func(r string) bool { return strings.HasPrefix(r, "/v1/events") }) {
+			change()
+		}
+	}
+}
+
+// A restore discards a topic's events before a gap.
+func TestReadingOnLeavesSavedTopicsAsTheyAre(t *testing.T) {
+	var s backupSource
+	s.publish("chat", "chat", "chat", "chat", "a", "a", "a", "meter")
+	s.onceListed(func() {
+		s.remove("meter", protocol.GapExpired)
+		s.publish("a", "a", "chat")
+		s.log[len(s.log)-1].gone = protocol.GapExpired
+		s.publish("chat", "meter", "chat", "chat", "chat")
+	})
+	got, _ := s.backUp(t, BackupOptions{Webhooks: true})
+	wantSaved(t, got, "chat/1", "chat/4", "meter/2")
+	if slices.Contains(got, "chat/6") {
+		t.Errorf("got %v, want no event of chat after its gap", got)
+	}
+}
+
+func TestABackupReadsOnPastLargeEvents(t *testing.T) {
+	s := backupSource{eventBytes: pageBytes / sourcePage}
+	s.publish("a", "a", "a", "a", "a", "meter")
+	s.onceListed(func() {
+		s.remove("meter", protocol.GapExpired)
+		s.publish(slices.Repeat([]string{"large"}, 2*spareCatchUpPages*sourcePage)...)
+		s.publish("meter")
+	})
+	got, _ := s.backUp(t, BackupOptions{Webhooks: true})
+	wantSaved(t, got, "meter/2")
 }

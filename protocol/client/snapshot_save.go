@@ -122,6 +122,8 @@ type backup struct {
 	late      time.Time              // of the oldest saved event that was stored after the topics were listed
 	newest    int64                  // time of the newest saved event
 
+	replaced map[uint64]bool // during saveReplacements, the keys of the topics that it saves
+
 	failures    *listedTopics // the topics of failurePrefixes, which are listed again after the read
 	failuresDue time.Time     // not before then
 }
@@ -273,7 +275,7 @@ func (b *backup) saveRemainingEvents(ctx context.Context) error {
 		return nil
 	}
 	for {
-		lastPage := b.pageBudget(b.topics.events)
+		lastPage := b.pageBudget(b.topics.events, 0)
 		err := b.saveUntil(ctx, func() bool { return b.topics.allRead() || b.pages >= lastPage })
 		if err != nil || b.topics.allRead() || b.pages < lastPage {
 			return err
@@ -332,6 +334,9 @@ func (b *backup) saveNextEvents(ctx context.Context, limit int) (upToDate bool, 
 		e, err := page.Events[i].Event()
 		if err != nil {
 			return false, fmt.Errorf("event %d of %s: %w", page.Events[i].Offset, page.Events[i].Topic, err)
+		}
+		if b.skips(&e) {
+			continue
 		}
 		e.ContentType = page.Events[i].ContentType
 		if err := b.saveEvent(&e); err != nil {

@@ -25,6 +25,8 @@ type backupSource struct {
 	before   func(path string) // runs before each request; may be nil
 
 	lagging func() int // how many of the newest events a read lacks, although it is up to date; may be nil
+
+	eventBytes uint64 // that the topic list counts per event
 }
 
 type sourceEvent struct {
@@ -59,9 +61,10 @@ func (s *backupSource) remove(topic string, reason protocol.GapReason) {
 func (s *backupSource) topics() map[string]protocol.TopicInfo {
 	all := map[string]protocol.TopicInfo{}
 	for _, e := range s.log {
-		t := protocol.TopicInfo{Topic: e.Topic, Epoch: e.Epoch, LastOffset: e.Offset, Ended: e.End, Events: all[e.Topic].Events}
+		t := protocol.TopicInfo{Topic: e.Topic, Epoch: e.Epoch, LastOffset: e.Offset, Ended: e.End, Events: all[e.Topic].Events, Bytes: all[e.Topic].Bytes}
 		if e.gone == "" {
 			t.Events++
+			t.Bytes += s.eventBytes
 		}
 		all[e.Topic] = t
 	}
