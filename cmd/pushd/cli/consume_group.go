@@ -28,6 +28,7 @@ func inOwnGroup(cmd *exec.Cmd) (finish func()) {
 				return
 			}
 			time.Sleep(groupPollInterval)
+			_, _ = syscall.Wait4(-cmd.Process.Pid, nil, syscall.WNOHANG, nil) // as PID 1, it inherits the command's children
 		}
 	}
 }
