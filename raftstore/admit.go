@@ -106,7 +106,9 @@ func (s *Store) accepted() (admitted, unapplied int64) {
 	s.mu.Unlock()
 	for _, g := range groups {
 		admitted += g.admitted.Load()
-		unapplied += g.log.BytesAfter(g.Applied())
+		if _, short := g.Shortage(); !short { // otherwise a snapshot will replace the entries
+			unapplied += g.log.BytesAfter(g.Applied())
+		}
 	}
 	return admitted, unapplied
 }

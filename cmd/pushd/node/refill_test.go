@@ -145,6 +145,24 @@ func (a *archive) missDeletion(size int64, nodes ...int) {
 	time.Sleep(90 * time.Second)
 }
 
+// missDeletionWithALongLog leaves the last node many entries after its snapshot. A restart takes them out of its
+// segments. Its disk then has room for the leader's snapshot, but not also for applying them.
+func (a *archive) missDeletionWithALongLog() {
+	const logBytes = archiveBytes
+	adjust := a.adjust
+	a.adjust = func(cfg *Config) {
+		adjust(cfg)
+		cfg.SnapshotBytes = 4 * logBytes
+	}
+	a.Stop(2)
+	a.Start(2)
+	a.within(time.Minute, "a vote for every node", a.allVote)
+	for range logBytes / archiveEventBytes {
+		a.extend(archiveEventBytes)
+	}
+	a.missDeletion(bytesUnder(a.dataOf(2))+archiveBytes+logBytes/2, 2)
+}
+
 // allVote reports whether every node has a current replica of every partition, with a vote.
 func (a *archive) allVote() bool {
 	for i := range a.machines {
@@ -244,6 +262,7 @@ func TestAReplicaWhoseSnapshotFitsIsNotEmptied(t *testing.T) {
 	for name, miss := range map[string]func(*archive){
 		"it has most files":   func(a *archive) { a.missEvents(roomForOneCopy, 2) },
 		"room for two copies": func(a *archive) { a.missDeletion(2*roomForOneCopy, 2) },
+		"it has a long log":   (*archive).missDeletionWithALongLog,
 	} {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, 3, 1, func(a *archive) {
