@@ -32,9 +32,8 @@ func (b *backup) passExpired(ctx context.Context) error {
 	})
 }
 
-// saveReplacements reads on until it has an event of each topic whose listed events were replaced by newer ones.
-// Publishers may replace those too, without end, so it has a budget. Afterwards, the missed topics are those that it
-// gave up.
+// saveReplacements reads on until it is up to date, for the topics whose listed events were replaced by newer ones.
+// Publishers may prevent that, so it has a budget. Afterwards, the missed topics are those of which it got no event.
 func (b *backup) saveReplacements(ctx context.Context) error {
 	events, bytes, err := b.forgetEmptied(ctx)
 	if err != nil || len(b.topics.missed) == 0 {
@@ -43,7 +42,7 @@ func (b *backup) saveReplacements(ctx context.Context) error {
 	b.replaced = maps.Clone(b.topics.missed)
 	defer func() { b.replaced = nil }()
 	lastPage := b.pageBudget(events, bytes)
-	err = b.saveUntil(ctx, func() bool { return len(b.topics.missed) == 0 || b.pages >= lastPage })
+	err = b.saveUntil(ctx, func() bool { return b.pages >= lastPage })
 	if err != nil {
 		return err
 	}

@@ -131,3 +131,14 @@ func TestABackupReadsOnPastLargeEvents(t *testing.T) {
 	got, _ := s.backUp(t, BackupOptions{Webhooks: true})
 	wantSaved(t, got, "meter/2")
 }
+
+func TestABackupHasAllEventsThatReplacedTheListedOnes(t *testing.T) {
+	var s backupSource
+	s.publish("chat", "a", "a", "a", "a", "a", "chat")
+	s.onceListed(func() {
+		s.remove("chat", protocol.GapExpired)
+		s.publish("a", "a", "chat", "a", "a", "a", "chat", "a", "a", "a", "chat")
+	})
+	got, _ := s.backUp(t, BackupOptions{Webhooks: true})
+	wantSaved(t, got, "chat/3", "chat/4", "chat/5")
+}
