@@ -99,16 +99,14 @@ func (s *Store) measureSpare() int64 {
 	return s.disk.Spare() - writesPerCommand*admitted - queued - unapplied
 }
 
-// accepted returns the bytes of the commands on their way to the log, and of the log's entries that are not applied.
+// accepted returns the bytes of the commands on their way to the log, and those that applying the log's entries will take.
 func (s *Store) accepted() (admitted, unapplied int64) {
 	s.mu.Lock()
 	groups := s.openGroups()
 	s.mu.Unlock()
 	for _, g := range groups {
 		admitted += g.admitted.Load()
-		if _, short := g.Shortage(); !short { // otherwise a snapshot will replace the entries
-			unapplied += g.log.BytesAfter(g.Applied())
-		}
+		unapplied += g.bytesToApply()
 	}
 	return admitted, unapplied
 }

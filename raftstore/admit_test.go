@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pushd/pushd/raftstore/disk"
 	"github.com/pushd/pushd/raftstore/disk/memdisk"
 )
 
@@ -166,3 +167,54 @@ func TestASnapshotThatWasNotRestoredMatchesNoAppend(t *testing.T) {
 		}
 	})
 }
+
+// The leader can commit only once the follower has taken its entries, and the follower replays its log only after that.
+func TestARestartedFollowerKeepsRoomOnlyForWhatItsRestartFreed(t *testing.T) {
+	const commands = 40
+	for name, c := range map[string]struct {
+		freed int64
+		full  bool
+	}{"its files are still there": {0, false}, "its restart has removed them": {commands * scaledMiB, true}} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				const cramped = "node-1"
+				small := &finiteDisk{FS: memdisk.New()}
+				small.capacity.Store(scaledDisk)
+				disks := map[string]disk.FS{cramped: small, "node-2": memdisk.New(), "node-3": memdisk.New()}
+				nodes := newCluster(t, 3, func(o *Options) {
+					o.FS, o.SegmentBytes, o.SnapshotBytes = disks[o.NodeID], 16*scaledSegment, scaledDisk
+				})
+				nodes.openAll(1)
+				for range commands {
+					nodes.propose(1, strings.Repeat("x", scaledMiB))
+				}
+				nodes.nodes[cramped].machines[1].wait(t, commands)
+				nodes.stop(cramped)
+				nodes.propose(1, strings.Repeat("y", scaledMiB))
+				nodes.stop("node-2")
+				nodes.stop("node-3")
+
+				small.leave(scaledMinimum/4 + commands*scaledMiB*3/4)
+				follower, sm := nodes.start(cramped), rewound{newEcho(), c.freed}
+				_, err := follower.store.OpenGroup(1, sm, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				nodes.start("node-2")
+				nodes.open("node-2", 1, nil)
+				time.Sleep(time.Minute)
+				if got, full := len(sm.all()), follower.store.Full(); full != c.full || got > commands == c.full {
+					t.Errorf("applied %d of %d commands; the disk is full: %v", got, commands+1, full)
+				}
+			})
+		})
+	}
+}
+
+// rewound is a state machine whose start has freed some bytes.
+type rewound struct {
+	*echo
+	freed int64
+}
+
+func (r rewound) FreedAtStart() int64 { return r.freed }

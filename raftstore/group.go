@@ -42,6 +42,7 @@ type Group struct {
 
 	admitted atomic.Int64 // bytes of accepted commands that the log may not have yet
 	shortage atomic.Pointer[Shortage]
+	replay   replay // never changes once the group is open
 
 	storesVote    atomic.Bool               // or a term: see [Group.isStalled]
 	keepsUntil    atomic.Pointer[time.Time] // see [Group.KeepLeading]
@@ -82,6 +83,7 @@ func openGroup(s *Store, id uint16, sm StateMachine, bootstrap []string) (*Group
 		g.transport.cancel()
 		return nil, cmp.Or(g.machine.failed, g.log.Unreadable(), err) // hashicorp/raft does not return these
 	}
+	g.replay = newReplay(g.log.Last(), sm)
 	g.started.Store(true)
 	g.log.OnDamage(g.Quarantine)
 	g.snapshots.watch(g.Quarantine, g.machine.replaceUnreadable, sm)

@@ -23,6 +23,7 @@ const (
 	archiveBytes      = 6 * mib
 	archiveEventBytes = 64 << 10
 	roomForOneCopy    = archiveBytes * 3 / 2
+	longLogBytes      = archiveBytes
 	refillWithin      = 90 * time.Second
 )
 
@@ -145,22 +146,25 @@ func (a *archive) missDeletion(size int64, nodes ...int) {
 	time.Sleep(90 * time.Second)
 }
 
-// missDeletionWithALongLog leaves the last node many entries after its snapshot. A restart takes them out of its
-// segments. Its disk then has room for the leader's snapshot, but not also for applying them.
-func (a *archive) missDeletionWithALongLog() {
-	const logBytes = archiveBytes
+// writeLongLog leaves the last node many entries after its snapshot. A restart takes them out of its segments.
+func (a *archive) writeLongLog() {
 	adjust := a.adjust
 	a.adjust = func(cfg *Config) {
 		adjust(cfg)
-		cfg.SnapshotBytes = 4 * logBytes
+		cfg.SnapshotBytes = 4 * longLogBytes
 	}
 	a.Stop(2)
 	a.Start(2)
 	a.within(time.Minute, "a vote for every node", a.allVote)
-	for range logBytes / archiveEventBytes {
+	for range longLogBytes / archiveEventBytes {
 		a.extend(archiveEventBytes)
 	}
-	a.missDeletion(bytesUnder(a.dataOf(2))+archiveBytes+logBytes/2, 2)
+}
+
+// missDeletionWithALongLog leaves room for the leader's snapshot, but not also for a replay of the log.
+func (a *archive) missDeletionWithALongLog() {
+	a.writeLongLog()
+	a.missDeletion(bytesUnder(a.dataOf(2))+archiveBytes+longLogBytes/2, 2)
 }
 
 // allVote reports whether every node has a current replica of every partition, with a vote.
@@ -394,4 +398,27 @@ func TestASplitWaitsForARefill(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARestartKeepsTheSpaceThatItsReplayNeeds(t *testing.T) {
+	withArchive(t, 3, 1, func(a *archive) {
+		a.writeLongLog()
+		for i := range a.machines {
+			a.Crash(i)
+		}
+		used := bytesUnder(a.dataOf(2))
+		a.Start(2) // alone, it cannot replay
+		a.within(time.Minute, "an open replica", func() bool {
+			_, open := a.node(2).probe().Replica(0)
+			return open
+		})
+		for size, want := range map[int64]bool{used - longLogBytes/4: true, used + longLogBytes/2: false} {
+			a.disks[2].size.Store(size)
+			time.Sleep(5 * time.Second)
+			store := a.node(2).probe().Store()
+			if err := store.Writable(); err != nil || store.Full() != want {
+				a.Errorf("%d bytes, of which %d were used before the restart: got %v and full: %v, want full: %v", size, used, err, store.Full(), want)
+			}
+		}
+	})
 }

@@ -173,7 +173,11 @@ func (r *replica) Current() bool {
 }
 
 // partitionMachine adapts a broker's partition to a Raft group.
-type partitionMachine struct{ *broker.Partition }
+type partitionMachine struct {
+	*broker.Partition
+	dir          string // of its segments
+	bytesAtStart int64  // in dir, before the group was opened
+}
 
 func (m partitionMachine) Apply(entries []raftstore.Entry) []any {
 	return applyAll(m.Partition.Apply, entries)

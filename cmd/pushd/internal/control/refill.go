@@ -5,12 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -85,21 +82,9 @@ func (f *refiller) empty(ctx context.Context, r *replica, short raftstore.Shorta
 	return true
 }
 
-// diskUse returns the size of a replica's segments, snapshot and unfinished transfer. Hard links share the size of their file.
-func (f *refiller) diskUse(p uint16) (bytes int64) {
-	for _, dir := range []string{fmt.Sprintf("part/p%04d", p), fmt.Sprintf("raft/g%05d", datadir.GroupOf(p))} {
-		_ = filepath.WalkDir(f.n.dir.File(dir), func(_ string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() { // files come and go meanwhile
-				return nil
-			}
-			info, err := entry.Info()
-			if err == nil {
-				bytes += info.Size() / max(1, int64(info.Sys().(*syscall.Stat_t).Nlink))
-			}
-			return nil
-		})
-	}
-	return bytes
+// diskUse returns the size of a replica's segments, snapshot and unfinished transfer.
+func (f *refiller) diskUse(p uint16) int64 {
+	return bytesUnder(f.n.segmentDir(p)) + bytesUnder(f.n.dir.File(fmt.Sprintf("raft/g%05d", datadir.GroupOf(p))))
 }
 
 // keep records why a replica was not emptied, and logs the first reason.

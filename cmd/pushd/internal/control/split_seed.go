@@ -129,7 +129,8 @@ func (s *seeder) open(current *catalog.Catalog, p uint16) error {
 			return err
 		}
 	}
-	g, err := n.store.OpenGroup(group, partitionMachine{n.broker.Partition(p)}, bootstrap)
+	dir := n.segmentDir(p)
+	g, err := n.store.OpenGroup(group, partitionMachine{n.broker.Partition(p), dir, bytesUnder(dir)}, bootstrap)
 	if err != nil {
 		return err
 	}
