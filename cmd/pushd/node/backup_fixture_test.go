@@ -19,8 +19,8 @@ import (
 
 const (
 	backupProxyAddr = "10.0.1.9:7340"
-	backupPage      = 5   // events that the proxy lets a page have
-	backupRequests  = 400 // after which a backup counts as endless
+	backupPage      = 5    // events that the proxy lets a page have
+	backupRequests  = 1000 // after which a backup counts as endless; one that is outrun reads its pages twice, plus its spare ones
 )
 
 // backupStage is a part of a backup, which its first request identifies.
