@@ -122,6 +122,7 @@ type Broker struct {
 	rewind  atomic.Pointer[Rewind]    // nil: no running reader has a newer state than the stored one
 	hub     *subscriber.Hub
 	repairs *replica.Repairs
+	erased  atomic.Uint64 // for Stats
 	budget  *replica.Budget
 	feeds   *feed.Set
 	leaders *leaders.Set

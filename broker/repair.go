@@ -13,11 +13,12 @@ import (
 func (b *Broker) serveRecord(_ context.Context, req []byte) ([]byte, error) {
 	r := wire.NewBinaryReader(req)
 	id, position := uint16(r.Uvarint()), r.Uvarint()
+	erased := len(r.Rest()) > 0 && r.Byte() == 1 // nodes before peer protocol 14 neither send nor read it
 	p := b.local(id)
 	if r.Err() != nil || p == nil {
 		return nil, subscriber.NoReplicaError(id)
 	}
-	raw, ok, err := p.RawRecord(position)
+	raw, ok, err := p.RawRecord(position, erased)
 	if !ok {
 		return nil, protocol.NoSuchTopic.Errorf("position %d of partition %d is not retained here", position, id)
 	}
@@ -36,8 +37,8 @@ func newRepairs(b *Broker) *replica.Repairs {
 }
 
 // fetchRecord asks another replica for the bytes of a record.
-func (b *Broker) fetchRecord(node string, partition uint16, position uint64) ([]byte, error) {
+func (b *Broker) fetchRecord(node string, partition uint16, position uint64, erased bool) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(b.running, remoteTimeout)
 	defer cancel()
-	return b.options.Peers.Call(ctx, node, MethodRecord, wire.AppendUvarints(nil, uint64(partition), position))
+	return b.options.Peers.Call(ctx, node, MethodRecord, append(wire.AppendUvarints(nil, uint64(partition), position), wire.Bit(erased)))
 }

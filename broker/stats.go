@@ -7,6 +7,7 @@ type Stats struct {
 	Repaired      uint64 // how many of them were repaired
 	Filtered      uint64 // events that filters skipped, once per subscription
 	BackwardPages uint64 // pages read with [Subscription.Before]
+	Erased        uint64 // events that [Broker.EraseEvents] has erased, including repeated ones
 
 	// DroppedForSubscribers counts ephemeral events dropped from the queues of slow subscriptions, or beyond a long poll's page.
 	DroppedForSubscribers uint64
@@ -17,7 +18,7 @@ type Stats struct {
 
 // Stats returns the current numbers.
 func (b *Broker) Stats() Stats {
-	var s Stats
+	s := Stats{Erased: b.erased.Load()}
 	s.Damaged, s.Repaired = b.repairs.Counts()
 	s.Filtered, s.BackwardPages, s.DroppedForSubscribers = b.hub.Counts()
 	if peers, ok := b.options.Peers.(interface{ BroadcastsDropped() uint64 }); ok {

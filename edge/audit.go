@@ -40,8 +40,11 @@ func (s *Server) audit(t *tracker, r *http.Request) {
 	default:
 		attrs = append(attrs, "sub", t.who.Subject)
 	}
-	s.log.Info("admin change", attrs...)
+	s.log.Info("admin change", append(attrs, t.audited...)...)
 }
+
+// Audit adds attributes to the request's audit line. They must hold no secret.
+func (t *tracker) Audit(attrs ...any) { t.audited = attrs }
 
 // senderOf returns the IP address of a request's client, or "local" for a Unix socket.
 func (s *Server) senderOf(r *http.Request) string {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -20,19 +21,25 @@ type activeTopics interface {
 	ActiveTopics(ctx context.Context, prefix, after string, limit int) (protocol.TopicList, error)
 }
 
+const topicsTopic = "$topics"
+
 type topicsAPI struct{ Topics }
 
-// TopicRoutes returns the routes that list, describe and delete topics.
+// TopicRoutes returns the routes that list, describe and delete topics, and erase their events.
 func TopicRoutes(t Topics) []Route {
 	a := topicsAPI{t}
 	return []Route{
 		{
-			Path: "/v1/topics", AdminTopic: "$topics", Methods: On(http.MethodGet, a.list),
+			Path: "/v1/topics", AdminTopic: topicsTopic, Methods: On(http.MethodGet, a.list),
 			Options: map[string]Options{http.MethodGet: {Query: []string{"prefix", "active", "after", "limit"}, Ignored: []string{"sort"}}}, // the console sorts by itself
 		},
 		{
-			Path: "/v1/topics/{topic}", AdminTopic: "$topics", Methods: map[string]Handler{http.MethodGet: a.get, http.MethodDelete: a.delete},
+			Path: "/v1/topics/{topic}", Permission: "admin on $topics, or erase on the topic to delete it", Methods: map[string]Handler{http.MethodGet: a.get, http.MethodDelete: a.delete},
 			Options: map[string]Options{http.MethodGet: {}, http.MethodDelete: {}},
+		},
+		{
+			Path: "/v1/topics/{topic}/erase", Permission: "erase on the topic, or admin on $topics", Methods: On(http.MethodPost, a.erase),
+			Options: TakesBody(http.MethodPost, "epoch", "offsets"),
 		},
 	}
 }
@@ -60,6 +67,9 @@ func (a topicsAPI) list(w http.ResponseWriter, r *http.Request) error {
 
 // get answers GET /v1/topics/{topic}.
 func (a topicsAPI) get(w http.ResponseWriter, r *http.Request) error {
+	if err := PrincipalOf(r).Require(auth.Admin, topicsTopic); err != nil {
+		return err
+	}
 	topic := r.PathValue("topic")
 	if err := protocol.CheckTopic(topic); err != nil {
 		return err
@@ -70,8 +80,8 @@ func (a topicsAPI) get(w http.ResponseWriter, r *http.Request) error {
 
 // delete answers DELETE /v1/topics/{topic}.
 func (a topicsAPI) delete(w http.ResponseWriter, r *http.Request) error {
-	topic := r.PathValue("topic")
-	if err := protocol.CheckTopic(topic); err != nil {
+	topic, err := topicToErase(r)
+	if err != nil {
 		return err
 	}
 	if protocol.IsSystemTopic(topic) {

@@ -9,7 +9,7 @@ import (
 func TestNobodyMayDoEverything(t *testing.T) {
 	var nobody *Principal // who asks where there is no authentication
 	s, _ := protocol.ParseSelector("a.**")
-	if !nobody.may(Admin, "$cluster") || nobody.RightsTo(s) != rightNames["*"] || nobody.Require(Publish, "a") != nil {
+	if !nobody.may(Admin, "$cluster") || nobody.RightsTo(s) != rightNames["*"]|Erase || nobody.Require(Publish, "a") != nil {
 		t.Error("without authentication: got a refusal, want none")
 	}
 }

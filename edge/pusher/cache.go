@@ -21,7 +21,7 @@ func (s *Service) cached(ctx context.Context, topic string) (last *protocol.Even
 		return nil, "", err
 	}
 	for _, item := range batch.Items {
-		if e := item.Event; e != nil && !isReserved(e.Type) && s.timeToLive(&e.Event) > 0 {
+		if e := item.Event; e != nil && !isReserved(e.Type) && e.Type != protocol.ErasedType && s.timeToLive(&e.Event) > 0 {
 			last = &e.Event
 		}
 	}

@@ -24,7 +24,7 @@ type history struct {
 func newHistory(t *testing.T, seed uint64) *history {
 	h := &history{twins: newTwins(t, seed), chance: rand.New(rand.NewPCG(seed, 1))}
 	h.add(40, h.publish)
-	h.add(8, h.changePolicy, h.wait, h.restore)
+	h.add(8, h.changePolicy, h.wait, h.restore, h.erase)
 	h.add(4, h.deleteTopic, h.forgetUnused, h.trim, h.storeProgress, h.publishDue)
 	h.add(1, h.compare, h.tend, h.compact, h.takeSnapshot, h.restart, h.restartAtOnce)
 	for _, step := range []func(){h.split, h.loseQuorum, h.publishToMany} {
@@ -148,6 +148,16 @@ func (h *history) restore() {
 func (h *history) deleteTopic() {
 	topic := h.topic()
 	h.apply("delete "+topic, command.EncodeDelete(h.now.UnixNano(), topic))
+}
+
+// erase mostly names a retained event. It may also name an expired one, one beyond the last, or another epoch.
+func (h *history) erase() {
+	c := command.Erase{Topic: h.topic(), Epoch: 1, Offsets: []uint64{1}}
+	if t := h.leader.topics.Find(c.Topic); t != nil {
+		c.Epoch = h.leader.epochOf(t) + oneOf[uint64](h, 0, 0, 0, 0, 1)
+		c.Offsets = []uint64{1 + h.chance.Uint64N(t.Last+1), t.Last}[:oneOf(h, 1, 2)]
+	}
+	h.apply(fmt.Sprint("erase ", c), c.Encode(h.now.UnixNano()))
 }
 
 func (h *history) forgetUnused() {

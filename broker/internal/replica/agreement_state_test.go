@@ -29,6 +29,7 @@ var comparedFields = map[string]func(*Replica) any{
 	"beforeRewind":  func(p *Replica) any { return p.beforeRewind },
 	"pending":       describePending,
 	"segments":      describeRetained,
+	"erased":        describeErased,
 	"forgotten":     func(p *Replica) any { return p.forgotten },
 	"forgottenAt":   func(p *Replica) any { return p.forgottenAt },
 	"lostQuorum":    func(p *Replica) any { return p.lostQuorum },
@@ -112,6 +113,21 @@ func describePending(p *Replica) any {
 	var b bytes.Buffer
 	_ = p.pending.View().Write(&b, func(string) bool { return true }) // a buffer does not fail
 	return b.Bytes()
+}
+
+// describeErased returns what reads get of the retained events. The sets differ with the records that a replica still has.
+func describeErased(p *Replica) any {
+	return fmt.Sprintf("%d erasures\n", p.erased.entries) + describeEach(liveTopics(p), func(t *topics.Topic) string {
+		var text strings.Builder
+		for at := p.nextPosition(t, t.RetainedAfter()); t.Retains(at); at = p.nextPosition(t, at) {
+			r, err := p.RecordAt(at)
+			if err != nil {
+				return err.Error()
+			}
+			fmt.Fprintf(&text, "%d has type %q and %d bytes; ", r.Offset, r.Type, len(r.Data))
+		}
+		return fmt.Sprint(text.String(), p.ErasedOffsets(t.Name))
+	})
 }
 
 // describeRetained returns how many records the segments count as retained, and the position and time of each.

@@ -3,6 +3,7 @@ package replica
 import (
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushd/pushd/broker/command"
@@ -31,6 +32,7 @@ func (p *Replica) forget(list []command.UnusedTopic) {
 		}
 		tombstone := topics.TombstoneOf(t, p.position)
 		gone[t.Name] = true
+		p.erasure.purged = p.erasure.purged || t.Exists()
 		p.watched.drop(t.Name)
 		p.topics.Remove(t)
 		p.lostUpTo = max(p.lostUpTo, tombstone.LostUpTo())
@@ -41,6 +43,19 @@ func (p *Replica) forget(list []command.UnusedTopic) {
 		}
 	}
 	p.deletedTopics = slices.DeleteFunc(p.deletedTopics, func(name string) bool { return gone[name] })
+}
+
+// erasePurged handles the deletion of an unknown topic, which may have been forgotten with records on disk. p.mu is held.
+func (p *Replica) erasePurged(name string) {
+	if p.tombstones.ByName[name] == nil && p.forgotten == 0 {
+		return
+	}
+	if len(p.deletedTopics) == 0 { // so that a replica which restores this state schedules a pass, too
+		p.deletedTopics = append(p.deletedTopics, strings.Clone(name))
+	}
+	if p.erasure.purged {
+		p.erasure.request(p.time)
+	}
 }
 
 // createTopic makes a topic, with its past if it had one. p.mu is held.

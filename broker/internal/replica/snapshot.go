@@ -27,7 +27,8 @@ type Snapshot struct {
 	deleted   []byte          // the encoded state between the topics and the event ids
 	ids       *dedupe.IDs     // shares its entries with the partition's table; encoded later too
 	rest      []byte          // the encoded state after the event ids
-	pending   *scheduled.View // encoded last; nil if the state has no such part
+	pending   *scheduled.View // encoded after that; nil if the state has no such part
+	erased    *erasedEvents   // encoded last; the same
 	shard     catalog.Shard   // whose pending events are encoded
 	files     []File
 	segments  []*segment.Segment
@@ -81,6 +82,9 @@ func (p *Replica) capture(list []topics.Topic, count int) *Snapshot {
 	if p.pending.Used() {
 		snapshot.pending, snapshot.shard = p.pending.View(), p.Shard()
 	}
+	if p.erased.entries > 0 {
+		snapshot.erased = p.erased.clone()
+	}
 	return snapshot
 }
 
@@ -132,5 +136,5 @@ func (s *Snapshot) Committed() {
 
 // Release drops the state.
 func (s *Snapshot) Release() {
-	s.head, s.topics, s.deleted, s.ids, s.rest, s.pending, s.segments = nil, nil, nil, nil, nil, nil, nil
+	s.head, s.topics, s.deleted, s.ids, s.rest, s.pending, s.erased, s.segments = nil, nil, nil, nil, nil, nil, nil, nil
 }

@@ -129,7 +129,7 @@ var (
 		{"Missed", func(f *fixture) any { return f.p.Missed("lost.7", 50, 2000) }},
 		{"RecordAt", func(f *fixture) any { r, _ := f.p.RecordAt(450); return r.Event }},
 		{"ReadExpired", func(f *fixture) any { r, _ := f.p.ReadExpired(5); return r.Event }},
-		{"RawRecord", func(f *fixture) any { return fmt.Sprint(f.p.RawRecord(5)) }},
+		{"RawRecord", func(f *fixture) any { return fmt.Sprint(f.p.RawRecord(5, false)) }},
 		{"GapAt", func(f *fixture) any { return fmt.Sprint(f.p.GapAt(Place{450, "kept.9"})) }},
 		{"TimeOf", func(f *fixture) any { return f.p.TimeOf(900) }},
 		{"TopicOf", func(f *fixture) any { return f.p.TopicOf(900) }},

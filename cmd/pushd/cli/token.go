@@ -35,6 +35,7 @@ Permissions:
    pres   see presence
    end    end a topic
    sched  cancel pending events and, with pub, schedule them
+   erase  erase a topic's events, and delete it; * does not include this
    own    manage one's own webhooks, on $webhooks
    pull   work for a consumer, on $consumers.NAME
    push   manage a topic's Web Push devices

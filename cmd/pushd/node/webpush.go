@@ -45,6 +45,7 @@ func (n *Node) openWebPush() error {
 	o.Worker, o.Optional, o.Log = n.cfg.NodeName, n.cfg.webPushOptional, n.log
 	o.Broker, o.Webhooks, o.Catalog, o.Policies = n.broker, n.webhooks, n.catalog, policies{n}
 	o.Now = n.clock.Now
+	o.HasErased = n.control.HasErased
 	o.RequireTime = func() error {
 		_, err := n.control.Now()
 		return err

@@ -109,6 +109,7 @@ var instruments = []instrument{
 	gauge("pushd.publish.queue", "{event}", "Events queued for their partition's leader.", func(r *Reading) int { return r.Broker.Queued }),
 	counter("pushd.event.published", "{event}", "Events successfully published through this node.", func(r *Reading) uint64 { return r.Edge.Published }),
 	counter("pushd.event.filtered", "{event}", "Events that subscribers' filters skipped, counted once for subscribers that share a read.", func(r *Reading) uint64 { return r.Broker.Filtered }),
+	counter("pushd.event.erased", "{event}", "Events erased through this node. A repeated erasure counts again.", func(r *Reading) uint64 { return r.Broker.Erased }),
 	counter("pushd.topic.ended", "{topic}", "Topics that clients of this node ended.", func(r *Reading) uint64 { return r.Edge.TopicsEnded }),
 	counter("pushd.history.backward_pages", "{page}", "Pages that clients of this node read with before.", func(r *Reading) uint64 { return r.Broker.BackwardPages }),
 	counters("pushd.ephemeral.dropped", "{event}", "Ephemeral events dropped from the queue of a slow subscriber, or of a slow or unreachable peer.", "queue", func(r *Reading) map[string]uint64 {

@@ -27,11 +27,12 @@ type replica struct {
 	// current is true once the replica has had everything that its leader had
 	// at some time after doubted. Before, its data may be hours old, so
 	// readers are served from another node.
-	current    atomic.Bool
-	doubted    time.Time // when it was opened, or last fell behind; only reconcile changes it
-	releases   releases
-	releasing  atomic.Bool // [Controller.releaseToRefill] is running
-	divergence divergence
+	current     atomic.Bool
+	doubted     time.Time // when it was opened, or last fell behind; only reconcile changes it
+	erasuresDue *uint64   // see [Controller.hasLeadersErasures]; nil until the leader was asked
+	releases    releases
+	releasing   atomic.Bool // [Controller.releaseToRefill] is running
+	divergence  divergence
 
 	voter  atomic.Bool               // it has a vote,
 	looked atomic.Pointer[time.Time] // as of this

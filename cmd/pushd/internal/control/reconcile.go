@@ -94,7 +94,7 @@ func (n *Controller) catchUp(ctx context.Context) (lacking bool) {
 	var wg sync.WaitGroup
 	for _, p := range n.broker.CaughtUp(ctx, since) {
 		if r, ok := n.groups.get(p); ok {
-			wg.Go(func() { r.admit(ctx, n.broker, p) })
+			wg.Go(func() { n.admit(ctx, r) })
 		}
 	}
 	wg.Wait()
@@ -102,11 +102,14 @@ func (n *Controller) catchUp(ctx context.Context) (lacking bool) {
 }
 
 // admit lets a replica that has caught up serve subscribers, after retention has removed what the replay brought back.
-func (r *replica) admit(ctx context.Context, b *broker.Broker, p uint16) {
+func (n *Controller) admit(ctx context.Context, r *replica) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	broker.RetentionOf(b).Settle(ctx, p)
-	if broker.RetentionOf(b).Holds() {
+	if !n.hasLeadersErasures(ctx, r) {
+		return
+	}
+	broker.RetentionOf(n.broker).Settle(ctx, r.partition)
+	if broker.RetentionOf(n.broker).Holds() {
 		r.learnSpace(ctx)
 	}
 	r.current.Store(true)

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -106,7 +108,7 @@ func pendingOf(e *wire.Envelope) (p pending, err error) {
 	}
 	h := e.Headers
 	p.topic, p.collapse, p.device, p.result, p.failure = h[headerTopic], h[headerHash], h[headerDevice], result(h[headerResult]), h[headerError]
-	p.offset, _ = strconv.ParseUint(h[headerOffset], 10, 64)          // only informs the reader of a dead letter
+	p.offset, _ = strconv.ParseUint(h[headerOffset], 10, 64)          // zero without the header
 	p.notBefore, _ = time.Parse(time.RFC3339Nano, h[headerNotBefore]) // zero without the header
 	p.stored, err = time.Parse(time.RFC3339Nano, h[headerTime])
 	if err != nil || p.device == "" || protocol.CheckTopic(p.topic) != nil || !strings.HasPrefix(e.Topic, protocol.WebPushRetryPrefix) {
@@ -121,6 +123,13 @@ func (s *Service) retry(j *job) verdict {
 	if err != nil {
 		return deadLetter(err)
 	}
+	erased, err := s.followErasure(j, &p)
+	if err != nil {
+		return j.unfinished("look for an erasure", err)
+	}
+	if erased {
+		return verdict{}
+	}
 	v := s.retryPending(j, &p)
 	if v.failure != "" {
 		v.failure = fmt.Sprintf("device %s of topic %s: %s", p.device, p.topic, v.failure)
@@ -129,6 +138,18 @@ func (s *Service) retry(j *job) verdict {
 		}
 	}
 	return v
+}
+
+// followErasure erases a retry, which is a copy, if its original was erased. It reports whether that is so.
+func (s *Service) followErasure(j *job, p *pending) (erased bool, err error) {
+	if !s.o.HasErased() {
+		return false, nil
+	}
+	offsets, err := broker.ErasedOffsets(j.starting, s.o.Broker, p.topic)
+	if err != nil || !slices.Contains(offsets, p.offset) {
+		return false, err
+	}
+	return true, s.o.Broker.EraseEvents(j.starting, j.event.Topic, j.event.Epoch, []uint64{j.event.Offset})
 }
 
 // standsForFailure reports whether a lease only repeats the failure that p records. The retry is published without a

@@ -1,0 +1,100 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/protocol"
+)
+
+// CheckErase returns the error with which the replica would refuse an erasure now.
+func (p *Replica) CheckErase(c *command.Erase) error {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	_, err := p.topicToErase(c)
+	return err
+}
+
+// topicToErase checks an erasure. The result does not depend on what this replica still retains. p.mu is held.
+func (p *Replica) topicToErase(c *command.Erase) (*topics.Topic, error) {
+	if !p.Shard().Owns(c.Topic) {
+		return nil, MovedError(p.id)
+	}
+	t := p.topics.Find(c.Topic)
+	switch {
+	case t == nil || !t.Exists():
+		return nil, protocol.NoSuchTopic.Errorf("there is no topic %s, so nothing was erased; if all its events have expired, delete it to remove them from the disks", c.Topic)
+	case c.Epoch != p.epochOf(t):
+		return nil, protocol.EventsGone.Errorf("topic %s has the epoch %d, not %d, so nothing was erased", c.Topic, p.epochOf(t), c.Epoch)
+	}
+	if i := slices.IndexFunc(c.Offsets, func(offset uint64) bool { return offset == 0 || offset > t.Last }); i >= 0 {
+		return nil, protocol.BadRequest.Errorf("topic %s has the offsets 1 to %d, not %d, so nothing was erased", c.Topic, t.Last, c.Offsets[i])
+	}
+	return t, nil
+}
+
+// prepareErase finds the positions of the retained events among those of an erasure, a few under each lock.
+func (p *Replica) prepareErase(c *command.Erase) {
+	positions := map[uint64]uint64{}
+	for offsets := range slices.Chunk(c.Offsets, eraseChunk) {
+		p.viewAtOnce(func() {
+			t := p.retaining(c.Topic)
+			for _, offset := range offsets {
+				if t != nil && t.First <= offset && offset <= t.Last && positions[offset] == 0 {
+					positions[offset] = p.positionOfOffset(t, offset)
+				}
+			}
+		})
+	}
+	p.lookahead.positions = positions
+}
+
+// applyErase erases all events of a command, or none. p.mu is held for writing.
+func (p *Replica) applyErase(c *command.Erase) error {
+	p.erased.entries++
+	t, err := p.topicToErase(c)
+	if err != nil {
+		return err
+	}
+	var expired []uint64
+	for _, offset := range c.Offsets {
+		position, retained := p.lookahead.positions[offset]
+		if !retained {
+			expired = append(expired, offset)
+		} else if position <= p.position && !p.erased.positions.Has(position) {
+			p.eraseAt(position)
+		}
+	}
+	if len(expired) > 0 {
+		p.eraseExpired(t, expired)
+	}
+	return nil
+}
+
+func (p *Replica) eraseAt(position uint64) {
+	p.erased.positions.Add(position)
+	p.erased.unblanked.Add(position)
+	if r := p.tail.at(position); r != nil {
+		p.tail.replace(placeholderOf(r))
+	}
+	p.erasure.request(p.time)
+}
+
+func (p *Replica) eraseExpired(t *topics.Topic, offsets []uint64) {
+	x := p.erased.expiredOf(t)
+	x.offsets, x.upTo = x.offsets.Clone(), t.RemovedUpTo
+	for _, offset := range offsets {
+		x.offsets.Add(offset)
+	}
+	if p.erased.expired == nil {
+		p.erased.expired = map[string]expiredEvents{}
+	}
+	p.erased.expired[t.Name] = x
+	for _, r := range p.tail.records { // a feed sends from the tail what retention has removed
+		if r.Position >= t.Epoch && r.Topic == t.Name && x.offsets.Has(r.Offset) && !p.erased.positions.Has(r.Position) {
+			p.eraseAt(r.Position)
+		}
+	}
+	p.erasure.request(p.time)
+}
