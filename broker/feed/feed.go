@@ -394,9 +394,10 @@ func (f *Feed) forget(r *segment.Record) {
 	}
 }
 
-// evict drops events that are too old or too many. f.mu is held.
+// evict drops events that are too old or too many. None may outlast [Keep] between two ticks, since a feed learns of no
+// erasure. f.mu is held.
 func (f *Feed) evict(now time.Time) {
-	for before := now.Add(-Keep); ; f.tail.evict() {
+	for before := now.Add(2*Tick - Keep); ; f.tail.evict() {
 		r := f.tail.oldest(int64(f.set.Bytes), before)
 		if r == nil {
 			return

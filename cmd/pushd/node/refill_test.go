@@ -58,6 +58,7 @@ func (f archiveFS) Space(dir string) (free, total int64, err error) {
 // archive is a cluster in which every segment has events of a lasting topic, and of one that can be deleted.
 type archive struct {
 	*sim
+	replicas      int
 	disks         []*archiveDisk
 	kept, deleted []string // a topic of each partition
 	events        int      // of the kept topics
@@ -65,7 +66,7 @@ type archive struct {
 
 func withArchive(t *testing.T, nodes, partitions int, test func(*archive)) {
 	inSim(t, func(_ *testing.T, s *sim) {
-		a := &archive{sim: s}
+		a := &archive{sim: s, replicas: nodes}
 		s.machines, s.partitions = make([]simMachine, nodes), partitions
 		for i := range nodes {
 			a.disks = append(a.disks, &archiveDisk{dir: s.dataOf(i)})
@@ -167,14 +168,20 @@ func (a *archive) missDeletionWithALongLog() {
 	a.missDeletion(bytesUnder(a.dataOf(2))+archiveBytes+longLogBytes/2, 2)
 }
 
-// allVote reports whether every node has a current replica of every partition, with a vote.
+// allVote reports whether every storage node has a current replica of every partition, with a vote.
 func (a *archive) allVote() bool {
-	for i := range a.machines {
+	erasures := map[uint16]uint64{}
+	for i := range a.replicas {
 		a.look(i)
 		for p := range uint16(a.partitions) {
 			if r, ok := a.node(i).probe().Replica(p); !ok || !r.Current() {
 				return false
 			}
+			have := broker.ErasuresOf(a.node(i).broker, p)
+			if i > 0 && have != erasures[p] {
+				return false
+			}
+			erasures[p] = have
 		}
 	}
 	return a.level()
