@@ -75,6 +75,16 @@ func TestDataDirectoriesAreMarkedBeforeDataEndsRollback(t *testing.T) {
 			return err
 		}},
 		"publish without an id": {internode.NumberedBatches, internode.NumberedBatches, 7, func(s revoking) error { return publish(s, "a") }},
+		"erasure": {internode.ErasedEvents, internode.ErasedEvents, 8, func(s revoking) error {
+			s.wrong(publish(s, "a"))
+			refusal := s.node(0).broker.EraseEvents(s.Context(), "a", 1, []uint64{2})
+			if protocol.CodeOf(refusal) != protocol.BadRequest {
+				s.Errorf("got %v for an offset beyond the last, want bad_request", refusal)
+			}
+			time.Sleep(10 * time.Second)
+			s.wantFloor(internode.NumberedBatches.Since(), 7)
+			return s.node(0).broker.EraseEvents(s.Context(), "a", 1, []uint64{1})
+		}},
 		"when_full": {internode.LoggedTrims, internode.Holds, 4, func(s revoking) error {
 			return policies{s.node(0)}.Put(s.Context(), protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullReject})
 		}},
@@ -109,6 +119,18 @@ func TestWhenFullWaitsForTheUpgrade(t *testing.T) {
 	inSim(t, func(t *testing.T, world *sim) {
 		s := newRevoking(world, [2]uint8{1, internode.Consumers.Since()})
 		err := policies{s.node(0)}.Put(s.Context(), protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullReject})
+		if protocol.CodeOf(err) != protocol.UpgradePending {
+			t.Errorf("got %v, want upgrade_pending", err)
+		}
+		s.wantFloor(1, 1)
+	})
+}
+
+func TestAnErasureWaitsForTheUpgrade(t *testing.T) {
+	inSim(t, func(t *testing.T, world *sim) {
+		s := newRevoking(world, [2]uint8{1, internode.NumberedBatches.Since()})
+		s.wrong(s.publishAt(0, "a", "1"))
+		err := s.node(0).broker.EraseEvents(s.Context(), "a", 1, []uint64{1})
 		if protocol.CodeOf(err) != protocol.UpgradePending {
 			t.Errorf("got %v, want upgrade_pending", err)
 		}

@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,6 +34,10 @@ type archiveDisk struct {
 	dir     string
 	size    atomic.Int64 // 0: unlimited
 	emptied atomic.Int64 // replicas
+
+	mu               sync.Mutex // guards what follows
+	used             int64
+	measured, opened time.Time
 }
 
 // Write takes a line of the node's log.
@@ -52,7 +58,21 @@ func (f archiveFS) Space(dir string) (free, total int64, err error) {
 	if size == 0 {
 		return f.FS.Space(dir)
 	}
-	return max(0, size-bytesUnder(f.disk.dir)), size, nil
+	d := f.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.measured) >= 2*time.Second || time.Since(d.opened) < 300*time.Millisecond { // measuring is costly
+		d.used, d.measured = bytesUnder(d.dir), time.Now()
+	}
+	return max(0, size-d.used), size, nil
+}
+
+// OpenFile has the space measured exactly during transfers and snapshots.
+func (f archiveFS) OpenFile(name string, flag int, perm os.FileMode) (disk.File, error) {
+	f.disk.mu.Lock()
+	f.disk.opened = time.Now()
+	f.disk.mu.Unlock()
+	return f.FS.OpenFile(name, flag, perm)
 }
 
 // archive is a cluster in which every segment has events of a lasting topic, and of one that can be deleted.

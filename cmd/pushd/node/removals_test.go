@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -27,6 +28,8 @@ const (
 // replaced and expire, beside outages, damage, transfers, splits, restarts and a backup. [removalModel] says what must
 // hold. PUSHD_SEED is the first seed, and PUSHD_REMOVAL_SEEDS their number.
 func TestRemovalsSurviveWhatHappens(t *testing.T) {
+	processors := runtime.GOMAXPROCS(1) // virtual time advances faster without idle threads
+	defer runtime.GOMAXPROCS(processors)
 	first := number("PUSHD_SEED", 1)
 	for seed := first; seed < first+number("PUSHD_REMOVAL_SEEDS", 1); seed++ {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {

@@ -8,6 +8,8 @@ const (
 	logBytes   = 16 * turnoverLogSegment // above which a log frees its oldest segment
 	restRate   = turnoverSegment / 256   // bytes of an erasure that earn a second of rest
 	entryBytes = 200                     // per partition and step: entries without events, and its state at the start of each log segment
+
+	smallDeletionBytes = 3 * turnoverSegment // the segments with its event and with its own record, and merges of those
 )
 
 // diskBytes returns the size of each disk, 0 if it is unlimited. Most workloads make a finite disk short of space, but
@@ -32,7 +34,7 @@ func (p turnoverPlan) segmentsFor(retained int64) int64 {
 // budget returns what a node may have written by now.
 func (h *turnoverHistory) budget() writes {
 	p, published := h.plan, h.published
-	partitions, deletions, state := int64(p.partitions), int64(h.deleted), p.stateBytes()
+	partitions, deletions, state := int64(p.partitions), int64(len(h.removed)), p.stateBytes()
 	b := writes{
 		log:       published*11/10 + int64(h.steps)*partitions*entryBytes + logBytes*3/2, // new files are filled with zeros
 		snapshots: published/2 + state*(1+published/logBytes),                            // a crowded log forces them
@@ -56,7 +58,11 @@ func (h *turnoverHistory) budget() writes {
 		seconds := int64(time.Since(h.began) / time.Second)
 		b.log += min(published, deletions*logBytes) + deletions*(3*turnoverLogSegment+partitions*turnoverLogSegment/16)
 		b.snapshots += 2 * deletions * state
-		b.copied += min(deletions*h.mostRetained, 2*h.mostRetained+seconds*partitions*restRate)
+		each := h.mostRetained // an account has events in nearly every segment
+		if p.removes != "account" {
+			each = min(each, smallDeletionBytes)
+		}
+		b.copied += min(deletions*each, 2*h.mostRetained+seconds*partitions*restRate)
 	}
 	if p.disk != "unlimited" { // space comes first: few spares, early compactions, and a snapshot after each
 		b.log += published * 3 / 2

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
@@ -32,6 +33,7 @@ type turnoverPlan struct {
 	lasting, longer   int    // percent of the events that go to accounts, and that have the longer age
 	archiveBytes      int    // in the accounts before the first turn
 	deletions         string // none, lone or steady
+	removes           string // what a deletion removes: an account, a conversation in one segment, or an event, which it erases
 	stalled           readerKind
 	idlePartition     bool   // the last one gets a single large event
 	fault             string // none, restart or missing follower
@@ -66,6 +68,7 @@ func drawTurnoverPlan(chance *rand.Rand) turnoverPlan {
 		p.pace = 2 * time.Second
 	}
 	p.idlePartition = p.partitions > 1 && chance.IntN(3) == 0
+	p.removes = oneOf(chance, "account", "conversation", "event")
 	return p
 }
 
@@ -79,9 +82,11 @@ type turnoverLoad struct {
 	*finiteCluster
 	plan      turnoverPlan
 	steps     int
-	published int64             // bytes of accepted events, with their framing
-	deleted   int               // the accounts with lower numbers
-	kept      map[string]uint64 // accepted events, by account
+	published int64                // bytes of accepted events, with their framing
+	deleted   int                  // the accounts with lower numbers
+	removed   []string             // the marks of what each deletion has removed
+	victims   []protocol.Published // conversations of one event, spread over the archive
+	kept      map[string]uint64    // accepted events, by account
 }
 
 func (l *turnoverLoad) prepare() {
@@ -109,14 +114,29 @@ func (l *turnoverLoad) prepare() {
 		l.must(l.sendEach(stepBytes/l.plan.eventBytes, func() protocol.Publish {
 			return markedEvent(l.account(l.serial%accounts), l.plan.eventBytes)
 		}))
+		l.addVictims()
 	}
 }
 
-// step publishes a batch, and deletes an account if one is due. It returns the last refusal.
+// addVictims stores a batch's share of the events that deletions other than those of accounts remove.
+func (l *turnoverLoad) addVictims() {
+	if l.plan.removes == "account" {
+		return
+	}
+	for range 1 + 4*turnSteps/deleteEvery*stepBytes/l.plan.archiveBytes {
+		p := markedEvent(l.busy("account.chat.", len(l.victims)), 40)
+		stored, err := l.node(0).broker.Publish(l.Context(), &p)
+		l.must(err)
+		l.published += int64(len(p.Event.Data) + eventFraming)
+		l.victims = append(l.victims, stored)
+	}
+}
+
+// step publishes a batch, and makes a deletion if one is due. It returns the last refusal.
 func (l *turnoverLoad) step() error {
 	l.steps++
 	if l.plan.deletions == "steady" && l.steps%deleteEvery == 0 {
-		l.deleteAccount()
+		l.remove()
 	}
 	return l.sendEach(stepBytes/l.plan.eventBytes, func() protocol.Publish { return markedEvent(l.nextTopic(), l.plan.eventBytes) })
 }
@@ -182,8 +202,25 @@ func (l *turnoverLoad) send(batch []protocol.Publish) (refusal error) {
 	return refusal
 }
 
+// remove makes one deletion of the plan's kind.
+func (l *turnoverLoad) remove() {
+	if l.plan.removes == "account" {
+		l.deleteAccount()
+		return
+	}
+	i := l.chance.IntN(len(l.victims))
+	victim, b := l.victims[i], l.node(l.up()[0]).broker
+	l.victims, l.removed = slices.Delete(l.victims, i, i+1), append(l.removed, markOf(victim.Topic))
+	if l.plan.removes == "event" {
+		l.must(b.EraseEvents(l.Context(), victim.Topic, victim.Epoch, []uint64{victim.Offset}))
+	} else {
+		l.must(b.DeleteTopic(l.Context(), victim.Topic))
+	}
+}
+
 func (l *turnoverLoad) deleteAccount() {
 	topic := l.account(l.deleted)
+	l.removed = append(l.removed, markOf(topic))
 	l.deleted++
 	err := l.node(l.up()[0]).broker.DeleteTopic(l.Context(), topic)
 	if l.kept[topic] > 0 {
@@ -206,15 +243,15 @@ func (l *turnoverLoad) retained() (total int64) {
 	}
 }
 
-// unerased returns a file that has an event of a deleted account, "" if there is none.
+// unerased returns a file that has a deleted or erased event, "" if there is none.
 func (l *turnoverLoad) unerased() string {
-	if l.deleted == 0 {
+	if len(l.removed) == 0 {
 		return ""
 	}
 	for _, path := range filesWith(l.dir, "<account.") {
 		text, _ := os.ReadFile(path) // a file that is gone has none
-		for n := range l.deleted {
-			if bytes.Contains(text, []byte(markOf(l.account(n)))) {
+		for _, mark := range l.removed {
+			if bytes.Contains(text, []byte(mark)) {
 				return path
 			}
 		}

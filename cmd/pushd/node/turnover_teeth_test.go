@@ -28,6 +28,10 @@ var housekeepingBugs = []struct {
 	{"steady deletions rewrite the store every minute", "in compactions", []sourceEdit{
 		{"broker/internal/replica/erasure.go", "if e.requested {", "if false {"},
 	}},
+	{"a small deletion rewrites every segment", "for one small deletion", []sourceEdit{
+		{"broker/internal/replica/erasure.go", "if !p.holdsDeleted(s) {", "if s.Len() == 0 {"},
+		{"broker/internal/replica/compaction.go", " && !blanks {", " && false {"},
+	}},
 	{"the log fills most segments with zeros", "to its log", []sourceEdit{
 		{"raftstore/wal/segment.go", "return spareSegments\n", "return fewSpares\n"},
 	}},

@@ -211,8 +211,7 @@ func (h *turnoverHistory) wantServiceOnFullDisks() {
 // settle ends the load, and waits until the deleted events are erased and no node has written for a while.
 func (h *turnoverHistory) settle() {
 	if h.plan.deletions == "lone" {
-		h.deleteAccount()
-		time.Sleep(erasedAfter)
+		h.removeAlone()
 		if path := h.unerased(); path != "" {
 			h.Fatalf("WRONG: %v after a lone deletion, %s has its events", erasedAfter, path)
 		}
@@ -228,5 +227,19 @@ func (h *turnoverHistory) settle() {
 		if now := h.totals(); !slices.Equal(now, written) {
 			lastWrite, written = time.Now(), now
 		}
+	}
+}
+
+// removeAlone makes a deletion, and waits for its erasure. A small one follows the load's own compactions, so that its
+// cost can be told from theirs.
+func (h *turnoverHistory) removeAlone() {
+	if h.plan.removes != "account" {
+		time.Sleep(quietFor)
+	}
+	before, _ := h.meters[0].read()
+	h.remove()
+	time.Sleep(erasedAfter)
+	if after, _ := h.meters[0].read(); h.plan.removes != "account" {
+		h.wantAtMost(0, "copied for one small deletion", after.copied-before.copied, smallDeletionBytes)
 	}
 }

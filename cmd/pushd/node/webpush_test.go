@@ -284,3 +284,24 @@ func TestARateLimitedDeviceDoesNotStopTheRetriesOfItsService(t *testing.T) {
 		w.within(5*time.Second, "the retry", func() bool { return len(w.received("a.test/ann")) == 2 })
 	})
 }
+
+func TestAnErasedMessageIsNotRetriedAndItsCopyIsErased(t *testing.T) {
+	inPushWorld(t, 1, func(w *pushWorld) {
+		for _, user := range []string{"ann", "bob"} {
+			w.register("users."+user, "a.test/"+user)
+			w.reply("a.test/"+user, pushReply{status: 503, retryAfter: "10"}, pushReply{})
+			w.notify("users."+user, "secret of "+user, "")
+		}
+		time.Sleep(3 * time.Second)
+		var info protocol.TopicInfo
+		w.get("/v1/topics/users.ann", &info)
+		w.must("POST", "/v1/topics/users.ann/erase", fmt.Sprintf(`{"epoch":%d,"offsets":[1]}`, info.Epoch))
+		w.finish(time.Minute)
+		w.wantRequests("a.test/ann", 1)
+		w.wantRequests("a.test/bob", 2)
+		w.wantDead("webpush-retry")
+		if copies := w.must("GET", "/v1/events?topic=$webpush.retry.**&after=earliest", ""); strings.Contains(copies, "of ann") || !strings.Contains(copies, "of bob") {
+			w.Errorf("got the retries %s, want only the text of bob", copies)
+		}
+	})
+}
