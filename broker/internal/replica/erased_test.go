@@ -226,3 +226,21 @@ func TestErasedOffsetsCoverALongTopic(t *testing.T) {
 		t.Errorf("got %v, and %v of another topic; want only %v", got, others, c.Offsets)
 	}
 }
+
+// BenchmarkAMillionErasedEvents measures what they add to a snapshot, if one event in a hundred is erased.
+func BenchmarkAMillionErasedEvents(b *testing.B) {
+	e := erasedEvents{entries: 1}
+	for i := range uint64(1_000_000) {
+		e.positions.Add(100 * i)
+	}
+	b.Run("copy under the lock", func(b *testing.B) {
+		for b.Loop() {
+			e.clone()
+		}
+	})
+	b.Run("encode", func(b *testing.B) {
+		for b.Loop() {
+			b.ReportMetric(float64(len(e.appendTo(nil))), "bytes")
+		}
+	})
+}
