@@ -34,20 +34,20 @@ func (p *Replica) topicToErase(c *command.Erase) (*topics.Topic, error) {
 	return t, nil
 }
 
-// prepareErase finds the positions of the retained events among those of an erasure, a few under each lock.
-func (p *Replica) prepareErase(c *command.Erase) {
+// positionsOf finds the positions of the retained events among some of a topic, a few under each lock.
+func (p *Replica) positionsOf(topic string, all []uint64) (byOffset map[uint64]uint64) {
 	positions := map[uint64]uint64{}
-	for offsets := range slices.Chunk(c.Offsets, eraseChunk) {
+	for offsets := range slices.Chunk(all, eraseChunk) {
 		p.viewAtOnce(func() {
-			t := p.retaining(c.Topic)
+			t := p.retaining(topic)
 			for _, offset := range offsets {
-				if t != nil && t.First <= offset && offset <= t.Last && positions[offset] == 0 {
+				if !p.closed && t != nil && t.First <= offset && offset <= t.Last && positions[offset] == 0 {
 					positions[offset] = p.positionOfOffset(t, offset)
 				}
 			}
 		})
 	}
-	p.lookahead.positions = positions
+	return positions
 }
 
 // applyErase erases all events of a command, or none. p.mu is held for writing.
@@ -60,9 +60,9 @@ func (p *Replica) applyErase(c *command.Erase) error {
 	var expired []uint64
 	for _, offset := range c.Offsets {
 		position, retained := p.lookahead.positions[offset]
-		if !retained {
+		if !retained || position > p.position { // a replay can meet events whose records later entries have removed
 			expired = append(expired, offset)
-		} else if position <= p.position && !p.erased.positions.Has(position) {
+		} else if !p.erased.positions.Has(position) {
 			p.eraseAt(position)
 		}
 	}

@@ -244,3 +244,14 @@ func BenchmarkAMillionErasedEvents(b *testing.B) {
 		}
 	})
 }
+
+func TestARestoredPlaceholderCountsAsErased(t *testing.T) {
+	d := newDiskReplica(t)
+	part := &command.BackupPart{Restore: 1, Events: []protocol.Event{{Topic: "a", Epoch: 1, Offset: 1, Time: d.now.UnixNano(), Type: protocol.ErasedType}}}
+	d.propose(command.EncodeRestore(d.now.UnixNano(), part))
+	d.addMarked("a", "kept")
+	d.erase(d.addMarked("a", "secret"))
+	if got := d.p.ErasedAmong("a", []uint64{4, 3, 2, 1, 0}); !slices.Equal(got, []uint64{1, 3}) {
+		t.Errorf("got %v, want 1 and 3", got)
+	}
+}

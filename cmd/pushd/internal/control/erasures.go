@@ -19,7 +19,7 @@ func (n *Controller) storesErasures() bool {
 // hasLeadersErasures reports whether a replica has the erasures that its leader had after r.doubted. They take no
 // position, so a node that was away could otherwise serve what they have erased until it has its snapshot.
 func (n *Controller) hasLeadersErasures(ctx context.Context, r *replica) bool {
-	if !n.HasErased() {
+	if !n.HasErased() && !n.isFloorOfAny(internode.ErasedEvents) { // a full disk may have kept this node from noting it
 		return true
 	}
 	if r.erasuresDue == nil {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -145,8 +144,8 @@ func (s *Service) followErasure(j *job, p *pending) (erased bool, err error) {
 	if !s.o.HasErased() {
 		return false, nil
 	}
-	offsets, err := broker.ErasedOffsets(j.starting, s.o.Broker, p.topic)
-	if err != nil || !slices.Contains(offsets, p.offset) {
+	offsets, err := broker.ErasedOffsets(j.starting, s.o.Broker, p.topic, p.offset)
+	if err != nil || len(offsets) == 0 {
 		return false, err
 	}
 	return true, s.o.Broker.EraseEvents(j.starting, j.event.Topic, j.event.Epoch, []uint64{j.event.Offset})
