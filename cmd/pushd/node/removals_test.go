@@ -106,6 +106,8 @@ func (h removalHistory) strike() {
 	changing.Go(h.change)
 	h.sim.strike(f, node, false)
 	changing.Wait()
+	copied := filepath.Join(h.dir, "copy") // that of [sim.Copy] belongs to no running node
+	h.wrong(os.RemoveAll(copied))
 }
 
 // stayAway has a node miss changes, and a deletion that rewrites every segment of the archive.
