@@ -178,6 +178,17 @@ func ExampleClient_History() {
 	// complete: true <nil>
 }
 
+func ExampleClient_Erase() {
+	c := newClient()
+	defer c.Close()
+	ctx := context.Background()
+	stored, err := c.Publish(ctx, "support.7", []byte("a card number"))
+	if err == nil {
+		err = c.Erase(ctx, stored.Topic, stored.Epoch, stored.Offset)
+	}
+	fmt.Println(err)
+}
+
 func ExampleClient_Writer() {
 	c := newClient()
 	defer c.Close()

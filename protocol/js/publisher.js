@@ -99,18 +99,27 @@ export class Publisher {
    * @param {string} topic @param {string|number} key @param {Pick<PublishOptions, "tries"|"signal">} [options] @returns {Promise<boolean>}
    */
   cancel(topic, key, { tries = 5, signal } = {}) {
-    const { client } = this, { tokens } = client;
+    const { tokens } = this.client;
     const path = `/v1/topics/${encodeURIComponent(topic)}/scheduled?${query([], { schedule_key: key })}`;
     const init = { method: "DELETE", headers: { "Idempotency-Key": newID() }, signal };
+    return this.inTurn([topic], false, () => this.command(path, init, tries, tokens)).catch((err) => {
+      if (err?.code === "no_such_schedule") return false;
+      throw err;
+    });
+  }
+
+  /**
+   * Repeats a request until a node confirms it with 204, and then returns true.
+   * @param {string} path @param {RequestInit} init @param {number} tries @param {import("./tokens.js").Tokens} tokens @returns {Promise<boolean>}
+   */
+  command(path, init, tries, tokens) {
+    const { client } = this;
     const send = async (/** @type {number} */ attempt) => {
       const { status } = await client.exchange(path, init, client.options.timeoutMs * attempt, tokens);
       if (status !== 204) throw new PushdError("unreachable", "the response is not from pushd; check the proxy");
       return true;
     };
-    return this.inTurn([topic], false, () => client.retry(send, init, tries, tokens)).catch((err) => {
-      if (err?.code === "no_such_schedule") return false;
-      throw err;
-    });
+    return client.retry(send, init, tries, tokens);
   }
 
   /** Starts a call unless too many are pending. @template T @param {() => Promise<T>} start @returns {Promise<T>} */

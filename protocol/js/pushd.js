@@ -123,10 +123,12 @@
  * @property {AbortSignal} [signal] stops the worker, as close() does
  */
 
+/** @import { Erasable } from "./erase.js" */
 /** @import { BatchEvent, BatchFailure } from "./publisher.js" */
 /** @import { Deferred, Immediate } from "./schedule.js" */
 
 import { sseBlocks } from "./deprecated.js";
+import { eraseEvents } from "./erase.js";
 import { Filter } from "./filter.js";
 import { isAbsolute, nodeURL, startPosition } from "./input.js";
 import { Publication } from "./publication.js";
@@ -255,6 +257,12 @@ export class Client {
     [topic, key, options] = SIGNATURES.cancelScheduled(arguments);
     return this.publisher.cancel(topic, key, options);
   }
+
+  /**
+   * Replaces up to 1000 events of one topic by placeholders of type pushd.erased: all of them, or none. It needs the permission erase.
+   * @param {Erasable | readonly Erasable[]} events @param {Pick<PublishOptions, "tries"|"signal">} [options] @returns {Promise<void>}
+   */
+  erase(events, options) { return eraseEvents(this, arguments); } // eslint-disable-line no-unused-vars -- the signature reads arguments
 
   /**
    * Reads a page of stored events, oldest first. To continue forward, pass its cursor as after; backward, its before as before.

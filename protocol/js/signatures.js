@@ -20,7 +20,7 @@ const TOPIC = required(AS_STRING);
 export const TOPICS = required(listOf(TOPIC));
 export const CLIENT = required(having("subscribe", "a pushd Client"));
 export const OBSERVER = lenient(CALLBACK);
-const TRIES = lenient(numeric("a number of attempts"));
+export const TRIES = lenient(numeric("a number of attempts"));
 
 /** An object, a Map or a Headers, as a list of pairs. @param {Kind} each converts a header's value */
 function headersOf(each) {
@@ -97,7 +97,7 @@ const TIMEOUT = milliseconds(1);
 const BATCH_EVENT = schedulable(record({ topic: TEXT, data: ANY, data_base64: STRING, ...EVENT }, EVENT_NAMES));
 
 /** A URL drops a segment that is empty or only dots, and a DELETE would then address a whole topic. */
-const PATH_TOPIC = required(kind("the name of a topic", (value, at, given) => (/[^.]/.test(AS_STRING(value, at, given)) ? String(value) : undefined)));
+export const PATH_TOPIC = required(kind("the name of a topic", (value, at, given) => (/[^.]/.test(AS_STRING(value, at, given)) ? String(value) : undefined)));
 
 /** @type {Record<string, Kind>} */
 const REQUEST_INIT = {

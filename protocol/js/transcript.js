@@ -72,6 +72,7 @@ export class Transcript {
     if (offset === 1 || restart) this.numbered = offset === 1 && id.endsWith(".1");
     if (end ? data === "failed" : type === "failed") throw failedError(topic);
     if (end || restart) return ""; // anyone may stop a stream, so the id of an end has no number
+    if (type === "pushd.erased") throw malformed(`event ${offset} of the stream ${topic} was erased`);
     const numbered = this.numbered || this.stem && id.startsWith(this.stem); // a replaced writer's chunk can follow the restart
     if (numbered && !id.endsWith(`.${offset}`)) {
       throw malformed(`the stream ${topic} has lost a chunk or has a second writer: its first id ends with .1, but event ${offset} has the id ${JSON.stringify(id)}`);

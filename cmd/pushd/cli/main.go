@@ -115,7 +115,7 @@ func newApp(in io.Reader, out, talk io.Writer) *cli.App {
 		Action:         func(c *cli.Context) error { return topLevel(c) },
 		Commands: slices.Concat(
 			group("Get started", devCommand(), docsCommand(), completionCommand(), versionCommand(), manualCommand()),
-			group("Publish and subscribe", publishCommand(), subscribeCommand(), historyCommand(), endCommand(), scheduledCommand(),
+			group("Publish and subscribe", publishCommand(), subscribeCommand(), historyCommand(), endCommand(), eraseCommand(), scheduledCommand(),
 				topicsCommand(), presenceCommand(), policiesCommand(), webhooksCommand(), sourcesCommand(), consumersCommand(), consumeCommand(), devicesCommand(), relayCommand()),
 			group("Run a cluster", agentCommand(), configCommand(), generateCommand(), clusterCommand(), membersCommand("nodes"), partitionsCommand(), snapshotCommand()),
 			group("Secure a cluster", tokenCommand(), keygenCommand(), keyringCommand(), tlsCommand()),

@@ -106,22 +106,27 @@ func (r recipient[T]) deadLetters() *cli.Command {
 		if !page.UpToDate {
 			reportMore(c, page.Cursor)
 		}
+		_, onTerminal := asTerminal(p.out)
+		if onTerminal && p.format == "table" && len(page.Events) > 0 {
+			_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: to erase one of these copies, run: pushctl erase '%s' LETTER\n", page.Events[0].Topic)
+		}
 		return printDeadLetters(p, page)
 	})
 }
 
-// printDeadLetters adds the column REDELIVERY only on a terminal, because scripts parse the columns.
+// printDeadLetters adds the columns LETTER and REDELIVERY only on a terminal, because scripts parse the columns.
+// LETTER is the dead letter's offset in its own topic.
 func printDeadLetters(p *printer, page wire.Page) error {
 	_, onTerminal := asTerminal(p.out)
-	row := func(at, topic, offset, redelivery, reason, failure string) []string {
+	row := func(letter, at, topic, offset, redelivery, reason, failure string) []string {
 		if onTerminal {
-			return []string{at, topic, offset, redelivery, reason, failure}
+			return []string{letter, at, topic, offset, redelivery, reason, failure}
 		}
 		return []string{at, topic, offset, reason, failure}
 	}
-	return list(p, page, page.Events, row("TIME", "TOPIC", "OFFSET", "REDELIVERY", "REASON", "ERROR"), func(e wire.Envelope) []string {
+	return list(p, page, page.Events, row("LETTER", "TIME", "TOPIC", "OFFSET", "REDELIVERY", "REASON", "ERROR"), func(e wire.Envelope) []string {
 		h := e.Headers
-		return row(formatTime(e.Time), h["pushd-dead-topic"], h["pushd-dead-offset"], orDash(h["pushd-dead-redelivery"]), h["pushd-dead-reason"], orDash(h["pushd-dead-error"]))
+		return row(fmt.Sprint(e.Offset), formatTime(e.Time), h["pushd-dead-topic"], h["pushd-dead-offset"], orDash(h["pushd-dead-redelivery"]), h["pushd-dead-reason"], orDash(h["pushd-dead-error"]))
 	})
 }
 

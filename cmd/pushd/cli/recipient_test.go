@@ -10,12 +10,12 @@ import (
 )
 
 func TestOnlyATerminalGetsTheColumnOfRedeliveries(t *testing.T) {
-	page := wire.Page{Events: []wire.Envelope{{Headers: map[string]string{
+	page := wire.Page{Events: []wire.Envelope{{Offset: 3, Headers: map[string]string{
 		"pushd-dead-topic": "a", "pushd-dead-offset": "7", "pushd-dead-redelivery": "done", "pushd-dead-reason": "R", "pushd-dead-error": "E",
 	}}}}
 	for onTerminal, want := range map[bool]string{
 		false: "TIME TOPIC OFFSET REASON ERROR 0001-01-01T00:00:00Z a 7 R E",
-		true:  "TIME TOPIC OFFSET REDELIVERY REASON ERROR 0001-01-01T00:00:00Z a 7 done R E",
+		true:  "LETTER TIME TOPIC OFFSET REDELIVERY REASON ERROR 3 0001-01-01T00:00:00Z a 7 done R E",
 	} {
 		file, err := os.Create(filepath.Join(t.TempDir(), "out"))
 		if err != nil {

@@ -16,7 +16,8 @@ func topicsCommand() *cli.Command {
 		Name: "info", Usage: "show one topic", ArgsUsage: "TOPIC", Flags: append(clientFlags(), staleFlag()), Action: withClient(1, showTopic),
 	}, &cli.Command{
 		Name: "rm", Usage: "delete a topic, or all topics of a pattern, with their stored and pending events", ArgsUsage: "TOPIC|PATTERN",
-		Description: "With a pattern such as 't.acme.**', it asks on a terminal and needs --force in a script.\n" +
+		Description: "One topic needs the permission erase on it, or admin on $topics. A pattern needs the latter.\n" +
+			"With a pattern such as 't.acme.**', it asks on a terminal and needs --force in a script.\n" +
 			"After an interruption, run it again. Dead letters, Web Push devices and presence logs remain.",
 		Flags: append(clientFlags(), dryRunFlag(), forceFlag()), Action: withClient(1, removeTopic),
 	})
@@ -81,6 +82,10 @@ func removeTopic(c *cli.Context, cl *client.Client, p *printer) error {
 	}
 	if err := cl.Admin().DeleteTopic(c.Context, name); err != nil {
 		return err
+	}
+	if protocol.CodeOf(lost.err) == protocol.Forbidden { // the permission erase does not allow counting
+		_, _ = fmt.Fprintln(c.App.ErrWriter, "deleted", name)
+		return nil
 	}
 	lost.report(c)
 	return nil

@@ -62,6 +62,11 @@ export declare class Publisher {
      * @param {string} topic @param {string|number} key @param {Pick<PublishOptions, "tries"|"signal">} [options] @returns {Promise<boolean>}
      */
     cancel(topic: string, key: string | number, { tries, signal }?: Pick<PublishOptions, "tries" | "signal">): Promise<boolean>;
+    /**
+     * Repeats a request until a node confirms it with 204, and then returns true.
+     * @param {string} path @param {RequestInit} init @param {number} tries @param {import("./tokens.js").Tokens} tokens @returns {Promise<boolean>}
+     */
+    command(path: string, init: RequestInit, tries: number, tokens: import("./tokens.js").Tokens): Promise<boolean>;
     /** Starts a call unless too many are pending. @template T @param {() => Promise<T>} start @returns {Promise<T>} */
     admit<T>(start: () => Promise<T>): Promise<T>;
     /**

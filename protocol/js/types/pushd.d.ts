@@ -304,6 +304,7 @@ export type ConsumeOptions = {
      */
     signal?: AbortSignal;
 };
+import type { Erasable } from "./erase.js";
 import type { BatchEvent, BatchFailure } from "./publisher.js";
 import type { Deferred, Immediate } from "./schedule.js";
 /**
@@ -414,6 +415,7 @@ import type { Deferred, Immediate } from "./schedule.js";
  * @property {(error: any, event?: LeasedEvent) => any} [onError] a failure after which the worker continues; console.error by default
  * @property {AbortSignal} [signal] stops the worker, as close() does
  */
+/** @import { Erasable } from "./erase.js" */
 /** @import { BatchEvent, BatchFailure } from "./publisher.js" */
 /** @import { Deferred, Immediate } from "./schedule.js" */
 import { sseBlocks } from "./deprecated.js";
@@ -516,6 +518,11 @@ export declare class Client {
      * @returns {Promise<boolean>} whether the event was pending, in which case it is never published
      */
     cancelScheduled(topic: string, key: string | number, options?: Pick<PublishOptions, "tries" | "signal">): Promise<boolean>;
+    /**
+     * Replaces up to 1000 events of one topic by placeholders of type pushd.erased: all of them, or none. It needs the permission erase.
+     * @param {Erasable | readonly Erasable[]} events @param {Pick<PublishOptions, "tries"|"signal">} [options] @returns {Promise<void>}
+     */
+    erase(events: Erasable | readonly Erasable[], options?: Pick<PublishOptions, "tries" | "signal">): Promise<void>;
     /**
      * Reads a page of stored events, oldest first. To continue forward, pass its cursor as after; backward, its before as before.
      * With a filter, a page can be short or empty although there is more: check up_to_date or has_older.

@@ -7,6 +7,7 @@ export declare const TRANSPORTS: Transport[];
 export declare const TOPICS: Kind;
 export declare const CLIENT: Kind;
 export declare const OBSERVER: Kind;
+export declare const TRIES: Kind;
 export declare const FILTER: {
     types: Kind;
     headers: Kind;
@@ -35,6 +36,8 @@ export declare const SUBSCRIBE: {
 };
 /** @type {typeof FILTER_NAMES} */
 export declare const SUBSCRIBE_NAMES: typeof FILTER_NAMES;
+/** A URL drops a segment that is empty or only dots, and a DELETE would then address a whole topic. */
+export declare const PATH_TOPIC: Kind;
 export declare const SIGNATURES: {
     Client: (args: ArrayLike<unknown>) => any[];
     publish: (args: ArrayLike<unknown>) => any[];

@@ -2,7 +2,7 @@
 
 import ssl
 import threading
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any, overload
 from uuid import UUID
@@ -10,6 +10,7 @@ from uuid import UUID
 from . import _arguments, _calls
 from ._blocking import Driver, Tokens
 from ._cluster import Cluster
+from ._erase import Erasable, erase
 from ._events import Gap, LeasedEvent, Published, Scheduled
 from ._leases import read_options
 from ._pages import Pages
@@ -124,6 +125,14 @@ class Client:
         duplicate that describes that end, with an empty id and cursor if its event has expired.
         """
         return self._driver.run(_calls.end(self._cluster, topic, data))
+
+    def erase(self, events: Erasable | Sequence[Erasable]) -> None:
+        """Replaces up to 1000 events of one topic by placeholders of the type pushd.erased: all of them, or none.
+
+        Each is an Event, the result of a publish, or a dict with topic, epoch and offset. It is retried like a
+        publish, and repeating it is harmless. It needs the permission erase, which * does not include.
+        """
+        self._driver.run(erase(self._cluster, events))
 
     def cancel_scheduled(self, topic: str, key: str | int | UUID) -> bool:
         """Cancels the event with this schedule_key. Returns whether it was pending: if so, it is never published.

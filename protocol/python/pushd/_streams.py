@@ -318,6 +318,8 @@ class Transcript:
             return "has failed in its writer; see the writer's log"
         if event.end:
             return None  # anyone may stop a stream, so its id has no number
+        if event.type == "pushd.erased":
+            return f"is incomplete: event {event.offset} was erased"
         late = self._stem and event.id.startswith(self._stem)  # a replaced writer's chunk can follow the restart
         if (self._numbered or late) and not event.id.endswith(f".{event.offset}"):
             return f"has lost a chunk or has a second writer: event {event.offset} has the id {event.id!r}"

@@ -68,6 +68,7 @@ TABLE = {
         "schedule_key": (..., ["without a time", *NOT_LABELS]),
     },
     "end": {"topic": ("a", [*NOT_TOPICS, "a.*"]), "data": (..., [math.nan, {1, 2}, b"x" * 2_000_001])},
+    "erase": {"events": ({"topic": "a", "epoch": 1, "offset": 1}, [None, "a", 1, [], {"topic": "a"}])},
     "cancel_scheduled": {"topic": ("a", [*NOT_TOPICS, "a.*", "."]), "key": ("k", [None, *NOT_LABELS])},
     "subscribe": {
         "topics": ("a", [*NOT_TOPICS, [], ["a", None], [["a"]], {"a": "cursor"}, "a.**.b"]),

@@ -23,6 +23,7 @@ const calls = {
   "Client": { args: () => [{ url }], options: "ClientOptions" },
   "Client.publish": { args: () => ["walk", 1, {}], options: "PublishOptions" },
   "Client.cancelScheduled": { args: () => ["walk", "key", {}], options: true },
+  "Client.erase": { args: () => [[{ topic: "walk.none", epoch: 1, offset: 1 }], {}], options: true },
   "Client.end": { args: () => ["walk.ended", 1, {}], options: true },
   "Client.publishBatch": { args: () => [[{ topic: "walk", data: 1 }]] },
   "Client.history": { args: () => ["walk", {}], options: "HistoryOptions FilterOptions" },

@@ -2,13 +2,14 @@
 
 import asyncio
 import ssl
-from collections.abc import AsyncIterable, Awaitable, Callable, Coroutine, Iterable, Mapping
+from collections.abc import AsyncIterable, Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any, NoReturn, TypeVar, overload
 from uuid import UUID
 
 from .. import _arguments, _calls
 from .._cluster import Cluster
+from .._erase import Erasable, erase
 from .._errors import InvalidArgument
 from .._events import Gap, LeasedEvent, Published, Scheduled
 from .._leases import Flag, read_options
@@ -119,6 +120,10 @@ class AsyncClient:
     async def end(self, topic: str, data: object = None) -> Published:
         """Ends a topic, as Client.end does. With the data "stopped", it stops a stream."""
         return await self._driver.run(_calls.end(self._cluster, topic, data))
+
+    async def erase(self, events: Erasable | Sequence[Erasable]) -> None:
+        """Erases events of one topic, as Client.erase does. After a cancellation, they may be erased."""
+        await self._driver.run(erase(self._cluster, events))
 
     async def cancel_scheduled(self, topic: str, key: str | int | UUID) -> bool:
         """Cancels a scheduled event, as Client.cancel_scheduled does. Returns whether it was pending."""

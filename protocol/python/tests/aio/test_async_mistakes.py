@@ -51,7 +51,7 @@ def bridging(event):
 NOT_CALLBACKS = [5, generator, stream, lambda a, b: None]
 BLOCKING = [blocking, bridging, print, lambda event: None]
 BLOCKING += [functools.partial(blocking), traced(blocking), unmarked(blocking)]
-ASYNC_TABLE = {name: TABLE[name] for name in ("publish", "end", "cancel_scheduled", "request")} | {
+ASYNC_TABLE = {name: TABLE[name] for name in ("publish", "end", "erase", "cancel_scheduled", "request")} | {
     "AsyncClient": TABLE["Client"] | {"token": (..., [b"abc", "Bearer abc", *NOT_CALLBACKS])},
     "subscribe": TABLE["subscribe"] | {"on_gap": (..., ["error", *NOT_CALLBACKS, lambda: None])},
     "consume": TABLE["consume"] | {"handler": (coroutine, [None, *NOT_CALLBACKS, *BLOCKING])},

@@ -2,6 +2,7 @@
 
 import facade
 import test_end
+import test_erase
 import test_request
 import test_retries
 import test_scheduled
@@ -57,6 +58,10 @@ class Request(OnAsyncClient, test_request.Request):
 
 
 class End(OnAsyncClient, test_end.End):
+    pass
+
+
+class Erase(OnAsyncClient, test_erase.Erase):
     pass
 
 
