@@ -1,27 +1,29 @@
 // Renders one event.
+import { eraseButton } from "./erase.js";
 import { bytes, facts, h, topicLink, when } from "./page.js";
 
 const encoder = new TextEncoder();
 
-/** An expandable row. Its details are built on first use, and onOpen is called whenever the user expands it. */
-export function eventRow(e, open, showTopic, onOpen) {
+/** An expandable row. Its details are built on first use, and onOpen is called whenever the user expands it. onErased gets its placeholder. */
+export function eventRow(e, open, showTopic, onOpen, onErased) {
   const onclick = () => {
     if (row.open) return;
-    if (row.childElementCount === 1) row.append(...details(e, showTopic));
+    if (row.childElementCount === 1) row.append(...details(e, showTopic, onErased));
     onOpen();
   };
   const row = h("details", { open },
     h("summary", { onclick }, h("b", {}, String(e.offset || "ephemeral")), h("time", {}, when(e.time)), showTopic && h("span", {}, e.topic), e.type && h("span.badge.off", {}, e.type),
       e.sender && h("span.sender", {}, "from ", h("bdi", {}, e.sender)), h("code", {}, preview(e.data))),
-    open && details(e, showTopic));
+    open && details(e, showTopic, onErased));
   return row;
 }
 
-function details(e, showTopic) {
+function details(e, showTopic, onErased) {
   const size = e.data instanceof Uint8Array ? e.data.length : encoder.encode(payloadText(e.data)).length;
   return [
     facts([["Topic", showTopic ? topicLink(e.topic) : ""], ["ID", e.id], ["Time", e.time], ["Type", e.type], ["Sender", e.sender], ["Content type", e.content_type], ["Size", bytes(size)], ...Object.entries(e.headers ?? {}).map(([k, v]) => [`Header ${k}`, v])]),
     h("pre", { tabindex: "0" }, e.data instanceof Uint8Array ? hex(e.data) : typeof e.data === "string" ? e.data : JSON.stringify(e.data, null, 2)),
+    eraseButton(e, onErased),
   ];
 }
 

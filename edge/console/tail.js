@@ -99,6 +99,12 @@ export class Tail {
     this.changed();
   }
 
+  /** Shows another event in place of an entry. @param {Entry} entry @param {PushdEvent} event */
+  replace(entry, event) {
+    this.entries = this.entries.map((one) => (one === entry ? entryOf(event) : one));
+    this.changed();
+  }
+
   /** The position to scroll back from, if there is one. */
   get oldest() {
     const { offset = 0, epoch } = this.entries.find((entry) => entry.event?.offset)?.event ?? {};

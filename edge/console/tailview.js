@@ -36,7 +36,7 @@ export function tailSection(topic, offset, signal) {
   const rows = new WeakMap();
   const rowOf = (/** @type {Entry} */ entry) => {
     const { event } = entry, onOpen = () => { tail.pause(); link(event?.offset ?? 0); };
-    const row = rows.get(entry) ?? (event ? eventRow(event, !tail.isPattern && event.offset === offset, tail.isPattern, onOpen) : h("p.bad", {}, entry.text));
+    const row = rows.get(entry) ?? (event ? eventRow(event, !tail.isPattern && event.offset === offset, tail.isPattern, onOpen, tail.replace.bind(tail, entry)) : h("p.bad", {}, entry.text));
     rows.set(entry, row);
     return row;
   };

@@ -56,6 +56,20 @@ func (u *consoleUser) usesTail() {
 	u.sees("The topic was recreated.", "live 8 events")
 }
 
+func (u *consoleUser) erasesAnEvent() {
+	u.t.Helper()
+	topic := u.node.Name + ".tail"
+	u.publishes(topic, 1)
+	u.visits("topics/"+topic+"?event=2", "Header note "+markup)
+	u.cancels("Erase…", "Erase event 2 of "+topic)
+	u.finds("/v1/topics/"+topic+"/events?after=-1", `"note"`)
+	u.presses("Erase…", "permanently")
+	u.presses("Erase event", "Erased event 2", "Type pushd.erased")
+	u.shows(".events pre", "{}")
+	u.finds("/v1/topics/"+topic+"/events?after=-1", "pushd.erased")
+	u.finds("/v1/topics/"+topic+"/events?before=2", `"note"`)
+}
+
 // shiftingScrollBack publishes before every request, and shortens the pages.
 const shiftingScrollBack = `(async () => {
 	const { client } = await import("./page.js"), { readBefore } = await import("./history.js");

@@ -58,6 +58,7 @@ func (u *consoleUser) usesAll(victim *harness.Process, admin, reader string) []s
 	u.listsScheduledEvents()
 	u.usesEvents()
 	u.usesTail()
+	u.erasesAnEvent()
 	u.usesPolicies()
 	u.usesWebhooks()
 	u.expandsAnErrorPage()
