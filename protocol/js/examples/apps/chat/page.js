@@ -24,12 +24,33 @@ let visit = new AbortController(); // aborted when the user leaves the room
 let lastTyped = 0;
 /** The timers that hide each user's typing indicator. @type {Map<string, number>} */
 const typists = new Map();
+/** The ids of the rows that tombstones have named in this room. @type {Set<string>} */
+const erased = new Set();
 
 /** Payloads and statuses come from other users, and can be any JSON. @param {unknown} value */
 const text = (value) => (typeof value === "string" ? value : (JSON.stringify(value) ?? ""));
 
 /** The author is `sender`, which pushd takes from the token. @param {import("@pushd/client").PushdEvent} event */
-const message = ({ sender = "unknown", time, data }) => h("li", {}, h("b", {}, sender), " ", clock(time), h("p", {}, text(data)));
+function message({ sender = "unknown", time, type, data, epoch, offset }) {
+  const id = `message-${epoch}-${offset}`;
+  if (type === "pushd.erased" || erased.has(id)) return erasedRow(); // an edge node can serve the original for 30 seconds
+  const erase = () => confirm("Erase this message permanently?") && call("/erase", { room: room.name, epoch, offset });
+  const action = sender === me.user || room.owner === me.user ? button("Erase", erase) : "";
+  return h("li", { id }, h("b", {}, sender), " ", clock(time), " ", action, h("p", {}, text(data)));
+}
+
+const erasedRow = () => h("li", {}, h("p", {}, h("i", {}, "This message was erased.")));
+
+/** Applies the backend's tombstones, and returns rows for the other events. @param {import("@pushd/client").PushdEvent[]} events */
+function rowsOf(events) {
+  const tombstones = events.filter(({ type, sender }) => type === "deleted" && sender === "backend");
+  for (const { epoch, data } of tombstones) {
+    const id = `message-${epoch}-${data.offset}`;
+    erased.add(id);
+    $(id)?.replaceWith(erasedRow());
+  }
+  return events.filter((event) => !tombstones.includes(event)).map(message);
+}
 
 function showRooms() {
   $("rooms").replaceChildren(...me.rooms.map((one) => h("button", { ariaCurrent: one.name === room.name, onclick: () => enter(one) }, `#${one.name}`)));
@@ -57,7 +78,7 @@ function receive(event) {
   if (!event.cursor) return; // ephemeral
   const view = $("scroll");
   const atBottom = view.scrollHeight - view.scrollTop - view.clientHeight < 40;
-  $("messages").append(message(event));
+  $("messages").append(...rowsOf([event]));
   if (atBottom) view.scrollTop = view.scrollHeight;
 }
 
@@ -69,7 +90,7 @@ async function loadOlder({ before, epoch }) {
     const page = await client.history(`chat.${room.name}`, { before, epoch, limit: pageSize });
     if (signal.aborted) return;
     const fromBottom = $("scroll").scrollHeight - $("scroll").scrollTop;
-    $("messages").prepend(...page.events.map(message));
+    $("messages").prepend(...rowsOf(page.events));
     $("older").hidden = !page.has_older;
     $("older").onclick = () => loadOlder(page);
     $("scroll").scrollTop = $("scroll").scrollHeight - fromBottom;
@@ -84,6 +105,7 @@ async function enter(next) {
   visit.abort();
   visit = new AbortController();
   room = next;
+  erased.clear();
   showRooms();
   $("title").textContent = `#${room.name}`;
   $("older").hidden = true;

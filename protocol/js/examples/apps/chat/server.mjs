@@ -1,4 +1,4 @@
-// The backend decides who is in which room, and who is notified. Messages go from the pages straight to pushd.
+// The backend decides who is in which room, who is notified, and who may erase. Messages go from the pages straight to pushd.
 import { revokeTokens } from "@pushd/client/server";
 import { connect, json, sign, tokenSeconds } from "../shared/backend.mjs";
 import { HttpError, demoLogin, serve, sessions } from "../shared/http.mjs";
@@ -10,7 +10,7 @@ const rooms = [
 ];
 const previewLength = 200; // a Web Push message has at most 3,993 bytes
 const pushd = connect(
-  "chat.*=sub,pub,hist", "notify.*=sub,pub,hist,push", "$consumers=admin", "$consumers.mentions=pull", "$revocations=admin", "$policies=admin",
+  "chat.*=sub,pub,hist,erase", "notify.*=sub,pub,hist,push,erase", "$consumers=admin", "$consumers.mentions=pull", "$revocations=admin", "$policies=admin",
 );
 
 /** Makes every page of a user fetch a new token. @param {string} sub */
@@ -27,6 +27,26 @@ async function notifyMentioned({ topic, epoch, offset, sender = "", data }) {
   }
 }
 
+/** Members can publish this type too, but not as this sender. @param {import("@pushd/client").PushdEvent} event */
+const isTombstone = ({ type, sender }) => type === "deleted" && sender === "backend";
+
+/** Notifications quote their message, so they are erased with it. @param {import("@pushd/client").PushdEvent} tombstone */
+async function eraseNotifications({ topic, epoch, data }) {
+  let page;
+  do {
+    page = await pushd.history("notify.*", { after: page?.cursor, limit: 1000 });
+    for (const event of page.events) if (event.id === `${topic}:${epoch}:${data.offset}`) await pushd.erase(event);
+  } while (!page.up_to_date);
+}
+
+/** @param {string} topic @param {{epoch: number, offset: number}} place from a page */
+async function findMessage(topic, { epoch, offset }) {
+  if (![epoch, offset].every((n) => Number.isSafeInteger(n) && n > 0)) throw new HttpError(400, "epoch and offset must be those of a message");
+  const [event] = (await pushd.history(topic, { before: offset + 1, limit: 1 })).events;
+  if (event?.offset !== offset || event.epoch !== epoch || isTombstone(event)) throw new HttpError(404, "there is no such message");
+  return event;
+}
+
 await pushd.request("/v1/policies/chat.*", json("PUT", { max_age: "90d", max_events: "unlimited" }));
 if ((await pushd.history("chat.general", { limit: 1 })).events.length === 0) {
   await Promise.all(Array.from({ length: 120 }, (_, i) => pushd.publish("chat.general", `Sample message ${i + 1}`)));
@@ -34,7 +54,7 @@ if ((await pushd.history("chat.general", { limit: 1 })).events.length === 0) {
 
 await pushd.request("/v1/consumers/webpush", json("PUT", { topics: ["notify.*"] })); // the nodes are its workers
 await pushd.request("/v1/consumers/mentions", json("PUT", { topics: ["chat.*"] }));
-pushd.consume("mentions", notifyMentioned);
+pushd.consume("mentions", (event) => (isTombstone(event) ? eraseNotifications(event) : notifyMentioned(event)));
 
 await serve(import.meta.url, {
   ...demoLogin([...names.keys()]),
@@ -51,6 +71,16 @@ await serve(import.meta.url, {
     if (!names.has(body.member)) throw new HttpError(400, "member must be a user id");
     room.members.delete(body.member); // first, so that the next token lacks the room
     await revoke(body.member);
+  },
+
+  "/erase": async ({ user, body }) => {
+    const room = rooms.find(({ name, members }) => name === body.room && members.has(user));
+    if (!room) throw new HttpError(403, "you are not in that room");
+    const event = await findMessage(`chat.${room.name}`, body);
+    const repeated = event.type === "pushd.erased"; // its sender is gone, but its tombstone may still be missing
+    if (!repeated && event.sender !== user && room.owner !== user) throw new HttpError(403, "only its author or the room's owner can erase a message");
+    await pushd.erase(event);
+    await pushd.publish(event.topic, { offset: event.offset }, { type: "deleted" }); // for the pages that already have it
   },
 
   "/logout": async ({ user }) => {
