@@ -17,7 +17,7 @@ func Bundle() []byte {
 	out := concatenate(
 		"bytes.js", "wire.js", "deprecated.js", "filter.js", "tokens.js",
 		"publication.js", "barrier.js", "publisher.js", "socket.js", "shared.js", "tab.js", "transports.js",
-		"stalls.js", "subscription.js", "consume.js", "pushd.js",
+		"stalls.js", "subscription.js", "erase.js", "consume.js", "pushd.js",
 	)
 	return bytes.Replace(out, []byte(`import("./consume.js")`), []byte(`Promise.resolve({ ConsumerWorker })`), 1)
 }

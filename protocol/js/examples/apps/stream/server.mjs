@@ -27,8 +27,8 @@ await serve(import.meta.url, {
     if (typeof prompt !== "string" || prompt.length > 200) throw new HttpError(400, "prompt must be text of at most 200 characters");
     if (!["", "once", "permanent"].includes(failure)) throw new HttpError(400, 'failure must be "once" or "permanent"');
     const prefix = `responses.${escapeSegment(user)}`, id = randomUUID();
-    await client.publish(`${prefix}.${id}`, "", { type: "start" }); // first, so that readers wait
-    await client.publish("prompts", { prefix, id, prompt, failure });
+    await client.publish(`${prefix}.${id}`, { prompt }, { type: "start" }); // deleting the stream deletes the prompt too
+    await client.publish("prompts", { prefix, id, failure });
     return `${prefix}.${id}`;
   },
 

@@ -3,7 +3,7 @@ import { createResumableStreamContext } from "@pushd/client/server";
 import { connect } from "../shared/backend.mjs";
 import { generate } from "./generator.mjs";
 
-/** @typedef {{prefix: string, id: string, prompt: string, failure?: string}} Job */
+/** @typedef {{prefix: string, id: string, failure?: string}} Job */
 
 const client = connect("responses.**=pub,sub,hist,end", "$consumers.replies=pull", "$consumers.failed-replies=pull");
 
@@ -12,8 +12,11 @@ const client = connect("responses.**=pub,sub,hist,end", "$consumers.replies=pull
  * @param {Job} job @param {number} attempt @param {AbortSignal} signal
  */
 async function* lines(job, attempt, signal) {
+  const [start] = (await client.history(`${job.prefix}.${job.id}`, { limit: 1 })).events;
+  const prompt = start?.data.prompt; // without any event, the node lags and a retry helps
+  if (prompt === undefined) throw Object.assign(new Error("the prompt was deleted or has expired"), { deadLetter: Boolean(start) });
   yield JSON.stringify({ attempt }) + "\n";
-  for await (const part of generate(job, attempt, { signal })) yield JSON.stringify(part) + "\n";
+  for await (const part of generate({ ...job, prompt }, attempt, { signal })) yield JSON.stringify(part) + "\n";
 }
 
 /** @param {import("@pushd/client").LeasedEvent<Job>} event @param {{signal: AbortSignal}} context */
