@@ -1,6 +1,6 @@
 // Erases events, and reads their placeholders. Further arguments: a project with pusher-js, and the releases' directories.
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { test } from "node:test";
@@ -86,7 +86,9 @@ for (const release of [resolve("node_modules/@pushd/client"), ...process.argv.sl
     }
   });
 
-  test(`${release} resumes a whole text or fails`, { skip: !existsSync(`${release}/resumable.js`) }, async (t) => {
+  const { version } = JSON.parse(readFileSync(`${release}/package.json`, "utf8"));
+  const todo = /^0\.([5-9]|10)\./.test(version) && "its reader drops the text from a placeholder on, without an error";
+  test(`${release} resumes a whole text or fails`, { skip: !existsSync(`${release}/resumable.js`), todo }, async (t) => {
     const context = (await import(`${release}/resumable.js`)).createResumableStreamContext({ client: await connect(t), replayEnded: true });
     for (const { id, name } of streams) {
       const { text, error } = await drain(context.resumeExistingStream(id));
