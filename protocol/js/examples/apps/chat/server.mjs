@@ -32,6 +32,7 @@ const isTombstone = ({ type, sender }) => type === "deleted" && sender === "back
 
 /** Notifications quote their message, so they are erased with it. @param {import("@pushd/client").PushdEvent} tombstone */
 async function eraseNotifications({ topic, epoch, data }) {
+  /** @type {import("@pushd/client").Page | undefined} */
   let page;
   do {
     page = await pushd.history("notify.*", { after: page?.cursor, limit: 1000 });
@@ -39,7 +40,7 @@ async function eraseNotifications({ topic, epoch, data }) {
   } while (!page.up_to_date);
 }
 
-/** @param {string} topic @param {{epoch: number, offset: number}} place from a page */
+/** @param {string} topic @param {Record<string, any>} place from a page */
 async function findMessage(topic, { epoch, offset }) {
   if (![epoch, offset].every((n) => Number.isSafeInteger(n) && n > 0)) throw new HttpError(400, "epoch and offset must be those of a message");
   const [event] = (await pushd.history(topic, { before: offset + 1, limit: 1 })).events;
