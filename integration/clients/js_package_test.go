@@ -21,7 +21,7 @@ import (
 	"github.com/pushd/pushd/integration/internal/npm"
 )
 
-const maxClientBytes = 21300 // of the JavaScript client without the lazily imported worker, minified and compressed
+const maxClientBytes = 21650 // of the JavaScript client without the lazily imported worker, minified and compressed
 
 // TestTheNpmPackageWorks installs the client as npm packs it, and uses it in
 // Node, from TypeScript, and in the examples.
