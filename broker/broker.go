@@ -64,7 +64,7 @@ type Options struct {
 	Dir       string       // holds a folder for each partition
 	Peers     Peers        // nil: there are no other nodes
 	Log       *slog.Logger // nil discards
-	TailBytes int          // newest events kept in memory for each partition; 0 means 4 MiB
+	TailBytes int          // newest events kept in memory for a partition, at most; all share three times that; 0 means 4 MiB
 	// Now is the clock that stamps events and decides when they expire; nil means time.Now. It should not jump.
 	Now func() time.Time
 	// Provisional reports whether Now may still come from one wrong clock. Scheduled events wait meanwhile; nil means never.

@@ -372,7 +372,7 @@ func (f *Feed) push(r *segment.Record, size int64, now time.Time) {
 	if before := f.tail.last(r.Topic); before != nil && r.IsDeletion() {
 		f.forget(before)
 	}
-	f.tail.push(r, size, now)
+	f.tail.push(r, size, f.set.budget.Add(size), now)
 	for i := range f.interests.patterns.Matching(r.Topic) {
 		i.records = append(i.records, r)
 	}
@@ -397,8 +397,9 @@ func (f *Feed) forget(r *segment.Record) {
 // evict drops events that are too old or too many. None may outlast [Keep] between two ticks, since a feed learns of no
 // erasure. f.mu is held.
 func (f *Feed) evict(now time.Time) {
+	allowed := f.set.budget.Allowance(f.set.Bytes)
 	for before := now.Add(2*Tick - Keep); ; f.tail.evict() {
-		r := f.tail.oldest(int64(f.set.Bytes), before)
+		r := f.tail.oldest(allowed, before)
 		if r == nil {
 			return
 		}
@@ -418,6 +419,8 @@ func (f *Feed) disconnect() {
 
 // run keeps the feed up to date until it is no longer needed or the node stops.
 func (f *Feed) run(ctx context.Context) {
+	f.set.budget.Join()
+	defer f.set.budget.Leave()
 	ctx, cancel := context.WithCancel(ctx)
 	var streams sync.WaitGroup
 	defer streams.Wait()

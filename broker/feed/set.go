@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/internal/tails"
 )
 
 // Node is the node that feeds run on.
@@ -49,13 +50,14 @@ type Options struct {
 	Readable func(ctx context.Context, partition uint16) bool
 	// Go runs f in a goroutine until the node stops. It returns false, and does not run f, if the node is stopping.
 	Go           func(f func(ctx context.Context)) bool
-	Bytes        int // of events that each feed keeps
+	Bytes        int // of events that a feed keeps at most; all feeds share three times that
 	MaxSelectors int // topics and patterns that each feed asks for one by one; others are served by all events
 }
 
 // Set holds the feeds of a node: one for each partition that is read here and held elsewhere.
 type Set struct {
 	Options
+	budget tails.Budget
 
 	mu    sync.Mutex // guards feeds; taken before a feed's lock
 	feeds map[uint16]*Feed

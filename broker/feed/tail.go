@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushd/pushd/broker/internal/tails"
 	"github.com/pushd/pushd/broker/segment"
 )
 
@@ -21,17 +22,18 @@ type tail struct {
 type copied struct {
 	record *segment.Record
 	size   int64
+	stamp  tails.Stamp
 	came   time.Time
 	before uint64 // the number of the topic's record before it, plus one; 0: there is none
 }
 
 // push adds the newest record.
-func (t *tail) push(r *segment.Record, size int64, now time.Time) {
+func (t *tail) push(r *segment.Record, size int64, stamp tails.Stamp, now time.Time) {
 	if t.newest == nil {
 		t.newest = map[string]uint64{}
 	}
 	before, known := t.newest[r.Topic]
-	t.list = append(t.list, copied{r, size, now, before})
+	t.list = append(t.list, copied{r, size, stamp, now, before})
 	t.bytes += size
 	topic := r.Topic
 	if !known {
@@ -48,9 +50,9 @@ func (t *tail) last(topic string) *segment.Record {
 	return nil
 }
 
-// oldest returns the oldest record if it has to be dropped: it came before a time, or there are more than limit bytes.
-func (t *tail) oldest(limit int64, before time.Time) *segment.Record {
-	if len(t.list) == 0 || t.bytes <= limit && !t.list[0].came.Before(before) {
+// oldest returns the oldest record if it has to be dropped: it came before a time, or exceeds the allowance.
+func (t *tail) oldest(allowed tails.Allowance, before time.Time) *segment.Record {
+	if len(t.list) == 0 || allowed.Keeps(t.bytes, t.list[0].stamp) && !t.list[0].came.Before(before) {
 		return nil
 	}
 	return t.list[0].record

@@ -33,19 +33,20 @@ type GroupLog struct {
 	ID  uint16
 	wal *Log
 
-	mu        sync.Mutex // guards what follows; taken before wal.mu, never after it
-	first     uint64     // index of refs[0]; of the next entry if there is none
-	refs      []ref
-	tail      []Entry // the newest entries, ending at the last index
-	tailBytes int64
-	lastLSN   uint64 // frame of the newest record of this group
-	snapshot  uint64 // index of the group's newest snapshot
-	fresh     int64  // bytes of entries above snapshot
-	kv        map[string][]byte
-	kept      uint64 // while a snapshot at this index is being sent, the entries after it are kept
-	keptUntil time.Time
-	onDamage  func(error) // called when an entry can not be read; nil while the group is being opened
-	broken    error       // the last such error
+	mu          sync.Mutex // guards what follows; taken before wal.mu, never after it
+	first       uint64     // index of refs[0]; of the next entry if there is none
+	refs        []ref
+	tail        []tailEntry // the newest entries, ending at the last index
+	tailBytes   int64
+	tailDropped int    // entries trimmed since the tail was last copied
+	lastLSN     uint64 // frame of the newest record of this group
+	snapshot    uint64 // index of the group's newest snapshot
+	fresh       int64  // bytes of entries above snapshot
+	kv          map[string][]byte
+	kept        uint64 // while a snapshot at this index is being sent, the entries after it are kept
+	keptUntil   time.Time
+	onDamage    func(error) // called when an entry can not be read; nil while the group is being opened
+	broken      error       // the last such error
 }
 
 func NewGroupLog(id uint16, w *Log) *GroupLog {
@@ -109,9 +110,8 @@ func (l *GroupLog) appendEntry(e *Entry) {
 	l.makeRoom(e.Index)
 	lsn, size := l.wal.addEntry(recordEntry, l, e, 0)
 	l.refs = append(l.refs, ref{size: size, term: e.Term, lsn: lsn})
-	l.tail = append(l.tail, *e)
+	l.pushTail(e)
 	l.lastLSN = lsn
-	l.countTail(size)
 	if e.Index > l.snapshot {
 		l.fresh += size
 	}
@@ -137,8 +137,8 @@ func (l *GroupLog) cutSuffix(index uint64) {
 	}
 	for n := len(l.refs) - keep; n > 0 && len(l.tail) > 0; n-- {
 		e := &l.tail[len(l.tail)-1]
-		l.countTail(-entrySize(e))
-		*e = Entry{}
+		l.tailBytes -= entrySize(&e.Entry)
+		*e = tailEntry{}
 		l.tail = l.tail[:len(l.tail)-1]
 	}
 	l.refs = l.refs[:keep]
@@ -165,32 +165,6 @@ func (l *GroupLog) forget(index uint64, r *ref) {
 		l.fresh -= r.size
 	}
 	*r = ref{}
-}
-
-func (l *GroupLog) countTail(size int64) {
-	l.tailBytes += size
-	l.wal.tailBytes.Add(size)
-}
-
-func entrySize(e *Entry) int64 {
-	return int64(recordHeaderSize + entryHeaderSize + len(e.Extensions) + len(e.Data))
-}
-
-// trimTail limits the size of the tail. Entries that are not on disk yet stay in it. l.mu is held.
-func (l *GroupLog) trimTail() {
-	bound := int64(tailBytes)
-	if l.wal.tailBytes.Load() > nodeTailBytes {
-		bound = pressedTailBytes
-	}
-	for len(l.tail) > 1 && l.tailBytes > bound && l.refs[len(l.refs)-len(l.tail)].segment != nil {
-		l.dropTailFront()
-	}
-}
-
-func (l *GroupLog) dropTailFront() {
-	l.countTail(-entrySize(&l.tail[0]))
-	l.tail[0] = Entry{}
-	l.tail = l.tail[1:]
 }
 
 // DeleteRange drops the first or the last entries of the log.
@@ -259,7 +233,7 @@ func (l *GroupLog) Get(index uint64, out *Entry) error {
 		return ErrNoEntry
 	}
 	if back := l.last() - index; back < uint64(len(l.tail)) {
-		*out = l.tail[len(l.tail)-1-int(back)]
+		*out = l.tail[len(l.tail)-1-int(back)].Entry
 		l.mu.Unlock()
 		return nil
 	}

@@ -28,12 +28,12 @@ type Log struct {
 	newest uint64     // number in newestFile
 
 	synced    atomic.Uint64             // number of the newest durable frame
-	tailBytes atomic.Int64              // of all groups
 	poisoned  atomic.Bool               // a write or sync has failed
 	dropped   atomic.Bool               // see HoldsDropped
 	syncStart atomic.Pointer[time.Time] // when the sync under way began; nil between syncs
 	lastHung  atomic.Bool               // the last sync took longer than stallAfter
 	stall     stallClock
+	tails     tailBudget
 
 	mu        sync.Mutex // guards what follows
 	moved     *sync.Cond // signals changes of synced, err and leaving
@@ -214,6 +214,7 @@ func (w *Log) run() {
 			return
 		}
 		w.publish(f)
+		w.sweepTails()
 		w.reclaim()
 		runtime.Gosched() // goroutines that waited for the sync may add to the next frame: fewer syncs
 	}

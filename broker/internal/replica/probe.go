@@ -110,7 +110,7 @@ func (x Probe) CutSegment() error {
 }
 
 // EvictTail drops all events from memory. They must be on file.
-func (x Probe) EvictTail() { x.Change(func() { x.p.tail.evict(0) }) }
+func (x Probe) EvictTail() { x.Change(func() { x.p.tail.drop(len(x.p.tail.records)) }) }
 
 // Change calls f while nothing else uses the replica.
 func (x Probe) Change(f func()) {

@@ -27,7 +27,7 @@ func topicBytes(t testing.TB, n int) float64 {
 	if err := p.segments[len(p.segments)-1].Flush(); err != nil {
 		t.Fatal(err)
 	}
-	p.tail.evict(0)
+	p.tail.drop(len(p.tail.records))
 	after := heapBytes()
 	runtime.KeepAlive(p)
 	return (float64(after) - float64(before)) / float64(n)
