@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"sync"
 	"syscall"
 
@@ -56,7 +55,6 @@ func runAgent(c *cli.Context, talk *logqueue.Queue) error {
 	cfg.Log, cfg.Settings = talk.Logger(level), cfg.Described()
 	cfg.LogWarnings(cfg.Log)
 	config.ApplyMemoryLimit(os.DirFS("/"))
-	config.WarnOfLowMemory(cfg.Log, cfg.Role, debug.SetMemoryLimit(-1))
 	ctx, cancel := context.WithCancel(c.Context)
 	var small sync.WaitGroup
 	small.Go(func() { keepSmall(ctx) })

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -15,14 +16,16 @@ const capacityPeriod = 10 * time.Second
 // capacitySettings has the setting of each limit that all clients of a node share.
 var capacitySettings = map[string]string{"connections": "max-connections", "readers": "max-readers", "client_memory": "max-client-memory"}
 
-// capacityWatch warns of a limit at which the node has refused clients in each of the last two periods.
+// capacityWatch warns of a limit at which the node has refused clients in each of the last two periods, and of a
+// heap that nears the memory limit.
 type capacityWatch struct{ latest atomic.Value }
 
-// run samples how often each limit was reached, until ctx ends.
-func (w *capacityWatch) run(ctx context.Context, reached func() map[string]uint64) {
+// run samples the heap and how often each limit was reached, until ctx ends.
+func (w *capacityWatch) run(ctx context.Context, log *slog.Logger, reached func() map[string]uint64) {
 	var oldest, previous map[string]uint64
+	heap := heapWatch{log: log}
 	for broker.Pause(ctx, capacityPeriod) {
-		var warnings []string
+		warnings := heap.observe(readHeapUse())
 		now := reached()
 		for limit, setting := range capacitySettings {
 			if now[limit] > previous[limit] && previous[limit] > oldest[limit] {

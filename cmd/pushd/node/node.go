@@ -159,7 +159,7 @@ func (n *Node) open(ctx, run context.Context) (err error) {
 	n.answerPeers() // which asks all parts: until here others are told that nothing was done
 	n.wg.Go(func() { n.control.Run(run) })
 	n.wg.Go(func() { n.watchFatal(run) })
-	n.wg.Go(func() { n.capacity.run(run, func() map[string]uint64 { return n.edge.Stats().LimitsReached }) })
+	n.wg.Go(func() { n.capacity.run(run, n.log, func() map[string]uint64 { return n.edge.Stats().LimitsReached }) })
 	if n.cfg.ClusterKeyFile != "" {
 		n.wg.Go(func() { n.watchKeys(run) })
 	}
