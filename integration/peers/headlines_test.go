@@ -28,7 +28,7 @@ var headlines = []headline{
 // headlineServers are the columns, each with its names in the other tables.
 var headlineServers = [][]string{{pushdName}, {"centrifuge"}, {nchanName}, {"NATS", jetStreamAlways, "JetStream"}}
 
-// cells returns a figure for each server, and the first ratio. It returns nil if the row has not been measured.
+// cells returns a figure for each server, and the ratio to the best peer. It returns nil if the row has not been measured.
 func (h headline) cells(tables []written) (cells []string) {
 	t := slices.IndexFunc(tables, func(t written) bool { return t.name == h.table })
 	if t < 0 {
@@ -41,19 +41,43 @@ func (h headline) cells(tables []written) (cells []string) {
 	}
 	for _, names := range headlineServers {
 		cell := figure(0)
-		if column := slices.IndexFunc(rows[0], func(head string) bool { return slices.Contains(names, head) }); column >= 0 {
+		if column := columnOf(rows[0], names); column >= 0 {
 			cell = rows[r][column]
 		}
 		cells = append(cells, cell)
 	}
-	return append(cells, h.firstRatio(rows[0], rows[r]))
+	return append(cells, h.ratioToBest(rows[0], rows[r]))
 }
 
-// firstRatio returns a row's first ratio, in words that need no table.
-func (h headline) firstRatio(heads, row []string) string {
-	text := row[len(row)-1]
-	if i := slices.IndexFunc(heads, func(head string) bool { return strings.HasPrefix(head, versusPrefix) }); i >= 0 {
-		text = withServer(row[i], strings.TrimPrefix(heads[i], versusPrefix))
+// bestPeer returns the column of a row's best figure among the other headline servers.
+func (h headline) bestPeer(heads, row []string) int {
+	var columns []int
+	for _, names := range headlineServers[1:] {
+		if column := columnOf(heads, names); column >= 0 && row[column] != figure(0) {
+			columns = append(columns, column)
+		}
+	}
+	byFigure := func(x, y int) int { return slices.Compare(numbersIn(row[x]), numbersIn(row[y])) }
+	if h.more {
+		return slices.MaxFunc(columns, byFigure)
+	}
+	return slices.MinFunc(columns, byFigure)
+}
+
+// columnOf returns the column of a server that has one of several names, or -1.
+func columnOf(heads, names []string) int {
+	return slices.IndexFunc(heads, func(head string) bool { return slices.Contains(names, head) })
+}
+
+// ratioToBest compares pushd with a row's best peer, in words that need no table. It prefers the table's own ratio,
+// which was computed before the figures were rounded.
+func (h headline) ratioToBest(heads, row []string) string {
+	best := h.bestPeer(heads, row)
+	text := withServer(ratioText(numbersIn(row[1])[0]/numbersIn(row[best])[0]), heads[best])
+	if i := slices.Index(heads, versusPrefix+heads[best]); i >= 0 {
+		text = withServer(row[i], heads[best])
+	} else if i := slices.Index(heads, ratioHead); i >= 0 {
+		text = row[i]
 	}
 	if h.more {
 		text = strings.Replace(text, "more than", "the rate of", 1)

@@ -45,6 +45,16 @@ func TestTheHeadlinesAndTheirPictureAgreeWithTheTables(t *testing.T) {
 	}
 }
 
+func TestAHeadlineComparesWithTheBestPeer(t *testing.T) {
+	heads := []string{"unit", pushdName, "centrifuge", "NATS", nchanName, "bare server", versusPrefix + "centrifuge"}
+	row := []string{"load", "3,000", "1,000", "–", "600", "100", "2.9× more"}
+	for more, want := range map[bool]string{false: "5.0× more than Nchan", true: "2.9× the rate of centrifuge"} {
+		if got := (headline{more: more}).ratioToBest(heads, row); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestARatioSaysItsDirection(t *testing.T) {
 	for ratio, want := range map[float64]string{0.09: "11× less than Nchan", 1.02: "the same as Nchan", 0.98: "the same as Nchan", 2.5: "2.5× more than Nchan"} {
 		if got := withServer(ratioText(ratio), nchanName); got != want {

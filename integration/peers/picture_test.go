@@ -36,7 +36,7 @@ const pictureHead = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d"
   </style>
 `
 
-// ratio is what [headline.firstRatio] returns, unless the servers are equal.
+// ratio is what [headline.ratioToBest] returns, unless the servers are equal.
 var ratio = regexp.MustCompile(`^([0-9.,]+)× (more|less|the rate) `)
 
 // draw draws the ratios of the headlines as bars, on a logarithmic scale: to the right where pushd is better, and to
