@@ -19,6 +19,11 @@
 //	make writes
 //	make writes ONLY=deletions
 //
+// To measure the memory of storage nodes, and what a small machine serves:
+//
+//	make footprint PUSHD_BASELINE=/path/to/pushd
+//	make footprint ONLY=small
+//
 // To measure what a reconnect storm or bulk work does to other users, beside PUSHD_BASELINE if it is set:
 //
 //	make overload

@@ -18,9 +18,10 @@ import (
 const (
 	agingSection = "aging"
 
-	agingPeriods  = 6
+	agingPeriods  = 12
 	agingPeriod   = 5 * time.Minute
 	agingSamples  = 30   // of disk use and memory, per period
+	agingDetails  = 5    // of those samples, the ones that force a collection: one a minute
 	agingRate     = 2000 // events per second of each load
 	agingAccounts = 10_000
 )
@@ -33,9 +34,10 @@ type agingCluster struct {
 	client *client.Client // of all nodes
 }
 
-// measureAging runs two loads on a cluster for 30 minutes, deletes a topic every 10 seconds, and kills a node in the
+// measureAging runs two loads on a cluster for an hour, deletes a topic every 10 seconds, and kills a node in the
 // middle of each five minutes. It fails unless a subscriber gets each event once, and every node has the lasting ones.
 func measureAging(b *testing.B) {
+	defer letHalt()()
 	c, work := startAgingCluster(b), background{b: b}
 	defer work.stop()
 	store, loads := pushdStore{c.client}, []writeLoad{topicPerUser, topicPerAnswer}
@@ -51,8 +53,9 @@ func measureAging(b *testing.B) {
 	}
 	var rows [][]string
 	for period := range agingPeriods {
-		rows = append(rows, c.measurePeriod(period, func() int64 {
-			return stored[0].Load()*int64(loads[0].size) + stored[1].Load()*int64(loads[1].size)
+		rows = append(rows, c.measurePeriod(period, func() (events, payload int64) {
+			first, second := stored[0].Load(), stored[1].Load()
+			return first + second, first*int64(loads[0].size) + second*int64(loads[1].size)
 		}))
 		fmt.Println(rows[period])
 	}
@@ -62,7 +65,7 @@ func measureAging(b *testing.B) {
 	}
 	c.wantLasting(int(stored[1].Load()))
 	if !b.Failed() {
-		heads := []string{"Minutes", "bytes written per byte of payload", "peak MiB on disk", "peak MiB resident"}
+		heads := []string{"Minutes", "events per second", "bytes written per byte of payload", "MiB of lasting events", "peak MiB on disk", "peak MiB of live heap", "peak MiB resident"}
 		footer := fmt.Sprintf("\nPer node. One run, in which all %s events arrived once.\n", thousands(int(stored[0].Load()+stored[1].Load())))
 		writeSection(b, agingSection, markdownTable(heads, rows)+footer)
 	}
@@ -95,22 +98,31 @@ func wantCount(got, want int64) error {
 
 func startAgingCluster(b *testing.B) *agingCluster {
 	c := &agingCluster{b: b}
+	c.nodes, c.client = startThree(b, pushdBinary, func() agentOptions {
+		disk := newMeteredDisk(b, meteredGiB)
+		c.disks = append(c.disks, disk)
+		return agentOptions{dataDir: filepath.Join(disk.dir, "data"), flags: []string{"--partitions", "12"}}
+	})
+	return c
+}
+
+// startThree starts a cluster, and returns a client of all its nodes that outlasts slow elections.
+func startThree(b *testing.B, binary string, options func() agentOptions) (nodes []*agent, all *client.Client) {
 	var servers []string
 	for i := range 3 {
-		disk := newMeteredDisk(b, meteredGiB)
-		o := agentOptions{name: fmt.Sprint("n", i+1), dataDir: filepath.Join(disk.dir, "data"), flags: []string{"--partitions", "12"}}
+		o := options()
+		o.name, o.env = fmt.Sprint("n", i+1), append(o.env, defaultCollector)
 		if i > 0 {
-			o.join = c.nodes[0].gossip
+			o.join = nodes[0].gossip
 		}
-		node := startAgent(b, pushdBinary, o)
-		c.nodes, c.disks, servers = append(c.nodes, node), append(c.disks, disk), append(servers, "http://"+node.addr)
+		node := startAgent(b, binary, o)
+		nodes, servers = append(nodes, node), append(servers, "http://"+node.addr)
 	}
-	var err error
-	c.client, err = client.New(client.Options{Servers: servers})
+	all, err := client.New(client.Options{Servers: servers, MaxWait: 3 * time.Minute})
 	must(b, err)
-	b.Cleanup(c.client.Close)
-	wait(b, "three replicas of each partition", func() error { return replicated(b.Context(), c.client.Admin()) })
-	return c
+	b.Cleanup(all.Close)
+	wait(b, "three replicas of each partition", func() error { return replicated(b.Context(), all.Admin()) })
+	return nodes, all
 }
 
 // follow sets the retention of a load, and counts its events until the benchmark ends. A gap or a repeat fails that.
@@ -124,13 +136,9 @@ func (c *agingCluster) follow(l writeLoad, received *atomic.Int64) {
 	must(c.b, err)
 	reading := background{b: c.b}
 	c.b.Cleanup(reading.stop)
-	reading.start(func(func() bool) error {
+	reading.startUntilEnd(func() error {
 		defer sub.Close()
-		err := countOnce(c.b.Context(), sub, received)
-		if c.b.Context().Err() != nil {
-			return nil
-		}
-		return err
+		return countOnce(c.b.Context(), sub, received)
 	})
 }
 
@@ -155,28 +163,53 @@ func countOnce(ctx context.Context, sub *client.Subscription, received *atomic.I
 }
 
 // measurePeriod returns the row of one period, in the middle of which it kills and restarts a node.
-func (c *agingCluster) measurePeriod(period int, payload func() int64) []string {
+func (c *agingCluster) measurePeriod(period int, stored func() (events, payload int64)) []string {
 	written := func() (sum int64) {
 		for _, disk := range c.disks {
 			sum += disk.written()
 		}
 		return sum
 	}
-	writtenBefore, payloadBefore := written(), payload()
-	var used, resident int64
-	for sample := range agingSamples {
-		pause(c.b, agingPeriod/agingSamples)
+	began, writtenBefore, minutes := time.Now(), written(), int(agingPeriod.Minutes())
+	eventsBefore, payloadBefore := stored()
+	var used, live, resident float64
+	tick := time.NewTicker(time.Duration(scaled(c.b, int(agingPeriod/agingSamples))))
+	defer tick.Stop()
+	for sample := 1; sample <= agingSamples; sample++ {
+		<-tick.C
 		for i, node := range c.nodes {
-			used, resident = max(used, c.disks[i].used()), max(resident, int64(node.residentBytes(c.b)))
+			used, resident = max(used, float64(c.disks[i].used())/mebibyte), max(resident, node.statusMiB(c.b, "VmRSS"))
+			if sample%(agingSamples/agingDetails) == 0 {
+				live = max(live, node.printUsage(c.b, period*minutes+sample*minutes/agingSamples))
+			}
 		}
-		if node := c.nodes[period%len(c.nodes)]; sample == agingSamples/2 {
-			node.end()
-			node.process = startProcess(c.b, nil, node.cmd.Path, node.cmd.Args[1:]...)
+		if sample == agingSamples/2 {
+			c.nodes[period%len(c.nodes)].restart(c.b)
 		}
 	}
-	perByte := float64(written()-writtenBefore) / float64(payload()-payloadBefore) / float64(len(c.nodes))
-	minutes := int(agingPeriod.Minutes())
-	return []string{fmt.Sprintf("%d–%d", period*minutes, (period+1)*minutes), figure(perByte), figure(float64(used >> 20)), figure(float64(resident >> 20))}
+	events, payload := stored()
+	rate := float64(events-eventsBefore) / time.Since(began).Seconds()
+	perByte := float64(written()-writtenBefore) / float64(payload-payloadBefore) / float64(len(c.nodes))
+	return []string{
+		fmt.Sprintf("%d–%d", period*minutes, (period+1)*minutes),
+		figure(rate), figure(perByte), figure(c.lastingMiB()), figure(used), figure(live), figure(resident),
+	}
+}
+
+// lastingMiB returns the size of the retained events that do not expire during the run.
+func (c *agingCluster) lastingMiB() (sum float64) {
+	const topicsOfEach = 1000
+	for _, k := range []keptAs{lasting, accounts} {
+		var list protocol.TopicList
+		wait(c.b, "the topics of "+k.prefix, func() (err error) {
+			list, err = c.client.Admin().Topics(c.b.Context(), k.prefix+".", "", topicsOfEach)
+			return err
+		})
+		for _, topic := range list.Topics {
+			sum += float64(topic.Bytes) / mebibyte
+		}
+	}
+	return sum
 }
 
 // wantLasting checks that each node has the lasting events among the first n of topicPerAnswer.

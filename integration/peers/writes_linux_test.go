@@ -44,6 +44,17 @@ func (w *background) start(work func(stop func() bool) error) {
 	})
 }
 
+// startUntilEnd runs work that lasts as long as the benchmark's context.
+func (w *background) startUntilEnd(work func() error) {
+	w.start(func(func() bool) error {
+		err := work()
+		if w.b.Context().Err() != nil {
+			return nil
+		}
+		return err
+	})
+}
+
 func (w *background) stop() {
 	w.stopped.Store(true)
 	w.running.Wait()

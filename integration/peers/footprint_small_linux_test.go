@@ -1,0 +1,201 @@
+package peers
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/client"
+)
+
+const (
+	smallMiB     = 256
+	smallGoLimit = smallMiB * mebibyte / 100 * 85 // what a node derives from that
+	smallSockets = 2000
+	smallRate    = 500
+)
+
+// smallCluster is three nodes with default settings and the limits of a small machine. Each event of its load goes to a
+// WebSocket, a webhook and a consumer.
+type smallCluster struct {
+	b          *testing.B
+	nodes      []*agent
+	client     *client.Client // of all nodes
+	publishing background
+	minute     int
+
+	stored, received atomic.Int64
+	bulk             atomic.Int64 // stored events besides that load
+	called, consumed idSet
+}
+
+// idSet counts distinct ids, since webhooks and consumers may get an event twice.
+type idSet struct {
+	seen  sync.Map
+	count atomic.Int64
+}
+
+func (s *idSet) add(id string) {
+	_, repeated := s.seen.LoadOrStore(id, true)
+	if !repeated {
+		s.count.Add(1)
+	}
+}
+
+var smallHeads = []string{"Minutes", "events per second", "% of a core", "peak MiB of live heap", "peak MiB resident", "nodes that warn"}
+
+// measureSmallMachines runs the load for 30 minutes, and kills a node every five. It fails if an event is lost, or if
+// a node's resident memory ever exceeds the machine's.
+func measureSmallMachines(b *testing.B) {
+	c := startSmallCluster(b)
+	defer c.publishing.stop()
+	var rows [][]string
+	for period := range 6 {
+		if period > 0 {
+			c.nodes[period%2].restart(b) // the third node ages
+		}
+		row, peak := c.measure(5)
+		if peak > smallMiB {
+			b.Errorf("got %.0f MiB of resident memory, want at most %d", peak, smallMiB)
+		}
+		rows = append(rows, row)
+	}
+	c.finish(rows)
+}
+
+// rampSmallMachines adds events without subscribers, and doubles their rate until a node exceeds the machine's memory.
+func rampSmallMachines(b *testing.B) {
+	c := startSmallCluster(b)
+	defer c.publishing.stop()
+	var rows [][]string
+	for rate := 2000; rate <= 16_000; rate *= 2 {
+		more := background{b: b}
+		more.start(func(stop func() bool) error {
+			return spreadLoad("bulk", smallSockets, 200, rate).run(b.Context(), pushdStore{c.client}, &c.bulk, stop)
+		})
+		row, peak := c.measure(3)
+		more.stop()
+		rows = append(rows, row)
+		if peak > smallMiB {
+			break
+		}
+	}
+	c.finish(rows)
+}
+
+func startSmallCluster(b *testing.B) *smallCluster {
+	c := &smallCluster{b: b, publishing: background{b: b}}
+	c.nodes, c.client = startThree(b, pushdBinary, func() agentOptions {
+		return agentOptions{
+			env:   []string{fmt.Sprint("GOMEMLIMIT=", smallGoLimit)},
+			flags: []string{"--webhook-allow-private", "--webhook-allow-http", "--webhook-no-verify"},
+		}
+	})
+	load, topics, readers := spreadLoad("users", smallSockets, 200, smallRate), []string{"users.*"}, &background{b: b}
+	b.Cleanup(readers.stop)
+	endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { c.called.add(r.Header.Get("Pushd-Event-Id")) }))
+	b.Cleanup(endpoint.Close)
+	_, err := c.client.Admin().AddWebhook(b.Context(), protocol.WebhookSpec{URL: endpoint.URL, Topics: topics, After: "earliest"})
+	must(b, err)
+	_, err = c.client.Admin().PutConsumer(b.Context(), "worker", protocol.ConsumerSpec{Topics: topics, After: "earliest"})
+	must(b, err)
+	readers.startUntilEnd(func() error {
+		return c.client.Consume(b.Context(), "worker", func(_ context.Context, e client.LeasedEvent) error {
+			c.consumed.add(e.ID)
+			return nil
+		}, client.ConsumeOptions{Concurrency: 100})
+	})
+	for user := range smallSockets {
+		readers.startUntilEnd(func() error { return c.subscribe(user, load.topic(user)) })
+	}
+	c.publishing.start(func(stop func() bool) error { return load.run(b.Context(), pushdStore{c.client}, &c.stored, stop) })
+	return c
+}
+
+// subscribe receives a user's events over a connection of its own, and fails unless each comes once and in order.
+func (c *smallCluster) subscribe(user int, topic string) error {
+	var servers []string
+	for i := range c.nodes {
+		servers = append(servers, "http://"+c.nodes[(user+i)%len(c.nodes)].addr)
+	}
+	own, err := client.New(client.Options{Servers: servers})
+	if err != nil {
+		return err
+	}
+	defer own.Close()
+	sub, err := own.Subscribe(c.b.Context(), client.SubscribeOptions{Topics: []string{topic}, After: "earliest", Transport: client.WebSocket})
+	if err != nil {
+		return err
+	}
+	defer sub.Close()
+	for want := user; ; want += smallSockets {
+		e, err := sub.Next(c.b.Context())
+		if err != nil {
+			return err
+		}
+		if got := string(bytes.TrimSpace(e.Data)); got != fmt.Sprint(want) {
+			return fmt.Errorf("%s: got event %s, want %d", topic, got, want)
+		}
+		c.received.Add(1)
+	}
+}
+
+// measure returns the row of a period, and the kernel's high-water mark of any node's resident memory, in MiB.
+func (c *smallCluster) measure(minutes int) (row []string, peak float64) {
+	began, cpuBefore, storedBefore := time.Now(), clockOfAll(c.b, c.nodes), c.stored.Load()+c.bulk.Load()
+	var live float64
+	for range minutes {
+		pause(c.b, time.Minute)
+		c.minute++
+		for _, node := range c.nodes {
+			live = max(live, node.printUsage(c.b, c.minute))
+			peak = max(peak, node.statusMiB(c.b, "VmHWM"))
+		}
+	}
+	seconds := time.Since(began).Seconds()
+	rate := float64(c.stored.Load()+c.bulk.Load()-storedBefore) / seconds
+	cpu := 100 * (clockOfAll(c.b, c.nodes) - cpuBefore).Seconds() / seconds / float64(len(c.nodes))
+	row = []string{fmt.Sprintf("%d–%d", c.minute-minutes, c.minute), figure(rate), figure(cpu), figure(live), figure(peak), fmt.Sprint(c.nodesThatWarn())}
+	fmt.Println(row)
+	return row, peak
+}
+
+func clockOfAll(b *testing.B, nodes []*agent) (sum time.Duration) {
+	for _, node := range nodes {
+		sum += node.clock(b)
+	}
+	return sum
+}
+
+func (c *smallCluster) nodesThatWarn() (n int) {
+	var status protocol.ClusterStatus
+	wait(c.b, "the status", func() (err error) {
+		status, err = c.client.Admin().Cluster(c.b.Context())
+		return err
+	})
+	for _, node := range status.Nodes {
+		if slices.ContainsFunc(node.Warnings, func(text string) bool { return strings.Contains(text, "live heap") }) {
+			n++
+		}
+	}
+	return n
+}
+
+// finish ends the load, prints the table, and checks that all events have arrived.
+func (c *smallCluster) finish(rows [][]string) {
+	c.publishing.stop()
+	fmt.Printf("\n%s", markdownTable(smallHeads, rows))
+	for name, got := range map[string]*atomic.Int64{"WebSockets": &c.received, "webhook": &c.called.count, "consumer": &c.consumed.count} {
+		wait(c.b, "the events of the "+name, func() error { return wantCount(got.Load(), c.stored.Load()) })
+	}
+	fmt.Printf("\nAll %s events reached their WebSocket, the webhook and the consumer.\n", thousands(int(c.stored.Load())))
+}
