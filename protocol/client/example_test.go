@@ -182,11 +182,12 @@ func ExampleClient_Erase() {
 	c := newClient()
 	defer c.Close()
 	ctx := context.Background()
-	stored, err := c.Publish(ctx, "support.7", []byte("a card number"))
+	stored, err := c.Publish(ctx, "orders.eu", []byte("a card number"))
 	if err == nil {
 		err = c.Erase(ctx, stored.Topic, stored.Epoch, stored.Offset)
 	}
-	fmt.Println(err)
+	fmt.Println(stored.Offset, err)
+	// Output: 3 <nil>
 }
 
 func ExampleClient_Writer() {
@@ -315,7 +316,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(answer)
 	case r.URL.Path == "/v1/scheduled":
 		_, _ = io.WriteString(w, `{"scheduled":[{"topic":"orders.eu","id":"r8","data":"","schedule_key":"order-8","due":"2030-01-02T09:00:00Z","seq":1}]}`)
-	case r.URL.Path == "/v1/topics/orders.eu/scheduled":
+	case r.URL.Path == "/v1/topics/orders.eu/scheduled", r.URL.Path == "/v1/topics/orders.eu/erase":
 		w.WriteHeader(http.StatusNoContent)
 	case r.URL.Query().Has("delay"):
 		delay, _ := time.ParseDuration(r.URL.Query().Get("delay"))
