@@ -145,8 +145,9 @@ func benchmarkAMillionErasures(b *testing.B) {
 		}
 	}, p, control)
 	b.ReportMetric(events/time.Since(began).Seconds(), "erased/s")
-	b.ReportMetric(heap()-before, "heap-MiB")
+	b.ReportMetric(heap()-before, "heap-MiB-erased")
 	rewriting := publishP99(b, func() { awaitAbsence(b, secret, p) }, p, control)
+	b.ReportMetric(heap()-before, "heap-MiB-rewritten")
 	for name, p99 := range map[string][]float64{"erasing": erasing, "rewriting": rewriting} {
 		b.ReportMetric(p99[0], "p99-ms-"+name)
 		b.ReportMetric(p99[1], "control-p99-ms-"+name)
