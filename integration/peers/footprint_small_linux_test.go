@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -72,22 +73,21 @@ func measureSmallMachines(b *testing.B) {
 	c.finish(rows)
 }
 
-// rampSmallMachines adds events without subscribers, and doubles their rate until a node exceeds the machine's memory.
+// rampSmallMachines adds events without subscribers at a rising rate, and kills a node before each step. Since ids have a
+// limit, the last step overloads the nodes with a new topic per event.
 func rampSmallMachines(b *testing.B) {
 	c := startSmallCluster(b)
 	defer c.publishing.stop()
 	var rows [][]string
-	for rate := 2000; rate <= 16_000; rate *= 2 {
+	for _, step := range []struct{ rate, topics int }{{2000, 2000}, {4000, 2000}, {8000, 2000}, {16_000, 2000}, {4000, math.MaxInt}} {
+		c.nodes[0].restart(b)
 		more := background{b: b}
 		more.start(func(stop func() bool) error {
-			return spreadLoad("bulk", smallSockets, 200, rate).run(b.Context(), pushdStore{c.client}, &c.bulk, stop)
+			return spreadLoad("bulk", step.topics, 200, step.rate).run(b.Context(), pushdStore{c.client}, &c.bulk, stop)
 		})
-		row, peak := c.measure(3)
+		row, _ := c.measure(3)
 		more.stop()
 		rows = append(rows, row)
-		if peak > smallMiB {
-			break
-		}
 	}
 	c.finish(rows)
 }

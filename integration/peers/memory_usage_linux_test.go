@@ -49,7 +49,8 @@ func (a *agent) heapProfile(b *testing.B, query string) (profile []byte) {
 // if PUSHD_PROFILES names a directory.
 func (a *agent) printUsage(b *testing.B, minute int) float64 {
 	anonymous, mapped, live := a.statusMiB(b, "RssAnon"), a.statusMiB(b, "RssFile"), a.liveMiB(b)
-	fmt.Printf("minute %d, %s: MiB live %.0f, anonymous %.0f, file-backed %.0f, on disk %v\n", minute, a.name, live, anonymous, mapped, a.fileMiB())
+	fmt.Printf("minute %d, %s: MiB live %.0f, anonymous %.0f, file-backed %.0f, peak %.0f, on disk %v\n",
+		minute, a.name, live, anonymous, mapped, a.statusMiB(b, "VmHWM"), a.fileMiB())
 	if dir := os.Getenv("PUSHD_PROFILES"); dir != "" {
 		writeFile(b, filepath.Join(dir, fmt.Sprintf("%s-%02d.pprof", a.name, minute)), string(a.heapProfile(b, "")))
 	}
