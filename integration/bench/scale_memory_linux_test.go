@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// BenchmarkScaleMinimumMemory fills the id tables of a node's three partitions under the Go memory limit that the
-// sizing page's minimum sets. It fails if the node's resident memory exceeds that minimum, also with the same events
+// BenchmarkScaleMinimumMemory fills the id tables of a node's three partitions under the Go memory limit that a
+// machine of 512 MiB sets. It fails if the node's resident memory exceeds the machine's, also with the same events
 // without ids.
 func BenchmarkScaleMinimumMemory(b *testing.B) {
 	b.Run("with ids", func(b *testing.B) { fillMinimumMemory(b, true) })
