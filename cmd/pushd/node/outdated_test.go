@@ -75,16 +75,7 @@ func TestDataDirectoriesAreMarkedBeforeDataEndsRollback(t *testing.T) {
 			return err
 		}},
 		"publish without an id": {internode.NumberedBatches, internode.NumberedBatches, 7, func(s revoking) error { return publish(s, "a") }},
-		"erasure": {internode.ErasedEvents, internode.ErasedEvents, 8, func(s revoking) error {
-			s.wrong(publish(s, "a"))
-			refusal := s.node(0).broker.EraseEvents(s.Context(), "a", 1, []uint64{2})
-			if protocol.CodeOf(refusal) != protocol.BadRequest {
-				s.Errorf("got %v for an offset beyond the last, want bad_request", refusal)
-			}
-			time.Sleep(10 * time.Second)
-			s.wantFloor(internode.NumberedBatches.Since(), 7)
-			return s.node(0).broker.EraseEvents(s.Context(), "a", 1, []uint64{1})
-		}},
+		"erasure":               {internode.ErasedEvents, internode.ErasedEvents, 8, eraseAfterARefusal},
 		"when_full": {internode.LoggedTrims, internode.Holds, 4, func(s revoking) error {
 			return policies{s.node(0)}.Put(s.Context(), protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullReject})
 		}},
@@ -146,4 +137,16 @@ func (s revoking) wantFloor(version uint8, format int) {
 			s.Errorf("node %d: got %#v and identity format %d, want minimum %d, format %d and application features", i, p, got, version, format)
 		}
 	}
+}
+
+// eraseAfterARefusal checks first that a refused erasure does not end rollback.
+func eraseAfterARefusal(s revoking) error {
+	s.wrong(s.node(0).broker.PublishBatch(s.Context(), []protocol.Publish{{Event: protocol.Event{Topic: "a"}}})[0].Err)
+	refusal := s.node(0).broker.EraseEvents(s.Context(), "a", 1, []uint64{2})
+	if protocol.CodeOf(refusal) != protocol.BadRequest {
+		s.Errorf("got %v for an offset beyond the last, want bad_request", refusal)
+	}
+	time.Sleep(10 * time.Second)
+	s.wantFloor(internode.NumberedBatches.Since(), 7)
+	return s.node(0).broker.EraseEvents(s.Context(), "a", 1, []uint64{1})
 }
