@@ -13,7 +13,7 @@ import (
 
 	"github.com/pushd/pushd/integration/nemesis"
 	"github.com/pushd/pushd/protocol"
-	"github.com/pushd/pushd/protocol/wire"
+	"github.com/pushd/pushd/protocol/client"
 )
 
 const (
@@ -47,14 +47,19 @@ func TestRemovalsSurviveWhatHappens(t *testing.T) {
 func (a *archive) addEdge() (unsubscribe func()) {
 	a.machines, a.disks, a.edges = append(a.machines, simMachine{}), append(a.disks, &archiveDisk{}), true
 	a.addFourthNode(a.T)
-	sub, err := a.node(edgeNode).subscribe(wire.Start{Kind: wire.StartLatest}, []string{"chat.*"})
+	sub, err := a.apiAt(host(edgeNode)+":7340").Subscribe(a.Context(), client.SubscribeOptions{Topics: []string{"chat.*"}})
 	if err != nil {
 		a.Fatal(err)
 	}
-	sub.Settle(a.Context())
-	_, err = sub.Pull(1)
-	a.wrong(err)
-	return sub.Close
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		for range sub.All(a.Context()) {
+		}
+	})
+	return func() {
+		sub.Close()
+		reading.Wait()
+	}
 }
 
 type removalHistory struct{ *removalModel }
@@ -81,6 +86,7 @@ func (h removalHistory) play() {
 		}
 	}
 	h.wantDeliveries()
+	h.disks[crampedNode].size.Add(mib) // erasing the log needs a segment and this much, which does not scale with segments
 	h.wantFilesErased()
 	h.restartAll(h.Crash)
 	h.awaitWhole()
