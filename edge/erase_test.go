@@ -65,6 +65,9 @@ func TestOnlyEraseOrAdminErasesAndDeletes(t *testing.T) {
 			s, who := newGuarded(t, ""), bearer(token(t, ann(map[string][]string{c.pattern: {c.permission}, "t.*.*": {"pub"}})))
 			s.do(http.MethodPost, path+"/events", "1", who...).want(http.StatusCreated)
 			s.do(http.MethodGet, path, "", who...).want(c.describe)
+			if c.change == http.StatusForbidden { // the permission is checked before the options
+				s.do(http.MethodDelete, path+"?dry_run=1", `{"x":1}`, who...).want(c.change)
+			}
 			s.do(http.MethodPost, path+"/erase", eraseFirst, who...).want(c.change)
 			s.do(http.MethodDelete, path, "", who...).want(c.change)
 		})

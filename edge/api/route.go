@@ -27,6 +27,8 @@ type Route struct {
 
 	// Permission names what the handler requires of a client, if the route is not Public and has no AdminTopic.
 	Permission string
+	// authorize checks that permission before the options, as is done for an AdminTopic; may be nil.
+	authorize func(*http.Request) error
 	// Options has an entry for each method but HEAD. The options of a method without one are not checked.
 	Options map[string]Options
 
@@ -46,7 +48,7 @@ func NewRoutes(parts ...[]Route) Routes {
 		list[i].spanning = slices.IndexFunc(list[i].segments, func(s string) bool { return strings.HasSuffix(s, "...}") })
 		for method, h := range list[i].Methods {
 			if h != nil {
-				list[i].Methods[method] = list[i].checking(method, h)
+				list[i].Methods[method] = list[i].authorizing(list[i].checking(method, h))
 			}
 		}
 		if get := list[i].Methods[http.MethodGet]; get != nil {
@@ -55,6 +57,18 @@ func NewRoutes(parts ...[]Route) Routes {
 		}
 	}
 	return list
+}
+
+func (t *Route) authorizing(next Handler) Handler {
+	if t.authorize == nil {
+		return next
+	}
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if err := t.authorize(r); err != nil {
+			return err
+		}
+		return next(w, r)
+	}
 }
 
 // Routes are a table of routes.

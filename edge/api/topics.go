@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -35,11 +34,11 @@ func TopicRoutes(t Topics) []Route {
 		},
 		{
 			Path: "/v1/topics/{topic}", Permission: "admin on $topics, or erase on the topic to delete it", Methods: map[string]Handler{http.MethodGet: a.get, http.MethodDelete: a.delete},
-			Options: map[string]Options{http.MethodGet: {}, http.MethodDelete: {}},
+			Options: map[string]Options{http.MethodGet: {}, http.MethodDelete: {}}, authorize: authorizeTopic,
 		},
 		{
 			Path: "/v1/topics/{topic}/erase", Permission: "erase on the topic, or admin on $topics", Methods: On(http.MethodPost, a.erase),
-			Options: TakesBody(http.MethodPost, "epoch", "offsets"),
+			Options: TakesBody(http.MethodPost, "epoch", "offsets"), authorize: authorizeTopic,
 		},
 	}
 }
@@ -67,9 +66,6 @@ func (a topicsAPI) list(w http.ResponseWriter, r *http.Request) error {
 
 // get answers GET /v1/topics/{topic}.
 func (a topicsAPI) get(w http.ResponseWriter, r *http.Request) error {
-	if err := PrincipalOf(r).Require(auth.Admin, topicsTopic); err != nil {
-		return err
-	}
 	topic := r.PathValue("topic")
 	if err := protocol.CheckTopic(topic); err != nil {
 		return err
@@ -80,8 +76,8 @@ func (a topicsAPI) get(w http.ResponseWriter, r *http.Request) error {
 
 // delete answers DELETE /v1/topics/{topic}.
 func (a topicsAPI) delete(w http.ResponseWriter, r *http.Request) error {
-	topic, err := topicToErase(r)
-	if err != nil {
+	topic := r.PathValue("topic")
+	if err := protocol.CheckTopic(topic); err != nil {
 		return err
 	}
 	if protocol.IsSystemTopic(topic) {
