@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"os"
+	"strings"
 )
 
 // Open opens a segment of size bytes. It reads the index file, or the whole segment if there is none. slotOf returns
@@ -61,18 +61,19 @@ func (s *Segment) Rescan(slotOf func(topic string) uint32) (*Index, error) {
 
 // scan reads the segment and indexes it.
 func (s *Segment) scan(slotOf func(string) uint32) error {
-	b := make([]byte, s.Size)
-	if _, err := io.ReadFull(io.NewSectionReader(s.File, 0, s.Size), b); err != nil {
-		return fmt.Errorf("it has less than %d bytes: %w", s.Size, errors.Join(err, ErrDamaged))
+	in := window{file: s.File, size: s.Size}
+	head, err := in.read(0, headBytes)
+	if err != nil {
+		return err
 	}
-	flags, err := s.readHead(b)
+	flags, err := s.readHead(head)
 	if err != nil {
 		return err
 	}
 	s.Index, s.Final = &Index{}, s.First-1
-	s.Checksum = crc32.Checksum(b[:headBytes], castagnoli)
+	s.Checksum = crc32.Checksum(head, castagnoli)
 	for at := int64(headBytes); at < s.Size; {
-		r, n, err := DecodeRecord(b[at:])
+		raw, r, err := in.record(at)
 		if err != nil {
 			return fmt.Errorf("at %d: %w", at, err)
 		}
@@ -82,9 +83,9 @@ func (s *Segment) scan(slotOf func(string) uint32) error {
 		if s.Final = r.Position; flags&flagsCompacted != 0 {
 			s.positions = binary.LittleEndian.AppendUint32(s.positions, uint32(r.Position-s.First))
 		}
-		s.add(slotOf(r.Topic), uint32(at), r.Time)
-		s.Checksum = crc32.Update(s.Checksum, castagnoli, b[at:at+RecordHead])
-		at += int64(n)
+		s.add(slotOf(strings.Clone(r.Topic)), uint32(at), r.Time)
+		s.Checksum = crc32.Update(s.Checksum, castagnoli, raw[:RecordHead])
+		at += int64(len(raw))
 	}
 	if flags&flagsCompacted != 0 {
 		s.Checksum = 0
