@@ -75,6 +75,8 @@ func currentEpoch(ctx context.Context, cl *client.Client, topic string) (uint64,
 	}
 	page, err := cl.Read(ctx, client.ReadOptions{Topics: []string{topic}, Before: "latest", Limit: 1})
 	switch {
+	case protocol.CodeOf(err) == protocol.Forbidden:
+		return 0, protocol.Forbidden.Errorf("nothing was erased: looking up the epoch of %s needs the permission hist; grant that, or pass --epoch", protocol.Quote(topic))
 	case err != nil:
 		return 0, fmt.Errorf("look up the topic's epoch, since --epoch is not given: %w", err)
 	case page.Epoch == 0:
