@@ -20,7 +20,6 @@ import (
 
 const (
 	smallMiB     = 256
-	smallGoLimit = smallMiB * mebibyte / 100 * 85 // what a node derives from that
 	smallSockets = 2000
 	smallRate    = 500
 )
@@ -54,8 +53,9 @@ func (s *idSet) add(id string) {
 
 var smallHeads = []string{"Minutes", "events per second", "% of a core", "peak MiB of live heap", "peak MiB resident", "nodes that warn"}
 
-// measureSmallMachines runs the load for 30 minutes, and kills a node every five. It fails if an event is lost, or if
-// a node's resident memory ever exceeds the machine's.
+// measureSmallMachines runs the load for 30 minutes, and kills a node every five. In the last five, the nodes also
+// rewrite a full segment of each partition. It fails if an event is lost, or if a node's resident memory ever exceeds
+// the machine's.
 func measureSmallMachines(b *testing.B) {
 	c := startSmallCluster(b)
 	defer c.publishing.stop()
@@ -63,6 +63,9 @@ func measureSmallMachines(b *testing.B) {
 	for period := range 6 {
 		if period > 0 {
 			c.nodes[period%2].restart(b) // the third node ages
+		}
+		if period == 5 {
+			c.eraseFirstEvents()
 		}
 		row, peak := c.measure(5)
 		if peak > smallMiB {
@@ -95,10 +98,9 @@ func rampSmallMachines(b *testing.B) {
 func startSmallCluster(b *testing.B) *smallCluster {
 	c := &smallCluster{b: b, publishing: background{b: b}}
 	c.nodes, c.client = startThree(b, pushdBinary, func() agentOptions {
-		return agentOptions{
-			env:   []string{fmt.Sprint("GOMEMLIMIT=", smallGoLimit)},
-			flags: []string{"--webhook-allow-private", "--webhook-allow-http", "--webhook-no-verify"},
-		}
+		o := withMemory(b, smallMiB*mebibyte)
+		o.flags = []string{"--webhook-allow-private", "--webhook-allow-http", "--webhook-no-verify"}
+		return o
 	})
 	load, topics, readers := spreadLoad("users", smallSockets, 200, smallRate), []string{"users.*"}, &background{b: b}
 	b.Cleanup(readers.stop)
@@ -119,6 +121,15 @@ func startSmallCluster(b *testing.B) *smallCluster {
 	}
 	c.publishing.start(func(stop func() bool) error { return load.run(b.Context(), pushdStore{c.client}, &c.stored, stop) })
 	return c
+}
+
+// eraseFirstEvents erases the first event of enough users to reach every partition.
+func (c *smallCluster) eraseFirstEvents() {
+	for user := range 20 {
+		topic, err := c.client.Admin().Topic(c.b.Context(), fmt.Sprint("users.", user))
+		must(c.b, err)
+		must(c.b, c.client.Erase(c.b.Context(), topic.Topic, topic.Epoch, 1))
+	}
 }
 
 // subscribe receives a user's events over a connection of its own, and fails unless each comes once and in order.
