@@ -111,6 +111,12 @@ func (s *Store) accepted() (admitted, unapplied int64) {
 	return admitted, unapplied
 }
 
+// bytesToApply returns the disk space that applying all accepted commands will take.
+func (s *Store) bytesToApply() int64 {
+	admitted, unapplied := s.accepted()
+	return admitted + unapplied
+}
+
 // ReleaseReserve removes the reserve file, for a state machine that has no room to apply an entry. The log grows by whole
 // segments, so on a small disk it can take the space of accepted commands.
 func (s *Store) ReleaseReserve() { s.disk.RemoveReserve(syscall.ENOSPC) }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -135,6 +136,43 @@ func TestASmallDiskKeepsRoomForALogSegmentOnlyWithoutItsReserve(t *testing.T) {
 				t.Errorf("got %v, want %v", err, want)
 			}
 			n.store.ReleaseReserve()
+		}
+	})
+}
+
+// The free space is measured before a late segment is allocated, and the commands then lead the log to the next one.
+func TestASecondLogSegmentDoesNotTakeTheSpaceOfAcceptedCommands(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := newFiniteNode(t, 0, func(o *Options) { o.MinFree, o.SnapshotBytes = 30*scaledMiB, scaledDisk })
+		openStoring(t, n.testNode, n.disk, 0, n.ids())
+		n.leader(0)
+		propose := func() {
+			_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		late := make(chan struct{})
+		n.disk.SetHook(func(op string) error {
+			if op == "open" {
+				<-late
+			}
+			return nil
+		})
+		for range 14 {
+			propose()
+		}
+		n.disk.leave(38*scaledMiB - scaledSegment)
+		n.store.ReleaseReserve()
+		var burst sync.WaitGroup
+		for range 8 {
+			burst.Go(propose)
+		}
+		synctest.Wait()
+		close(late)
+		burst.Wait()
+		if n.disk.ranOut.Load() {
+			t.Error("the disk ran out")
 		}
 	})
 }

@@ -57,6 +57,7 @@ func Open(o Options) (*Store, error) {
 	w, err := wal.Open(wal.Options{
 		Dir: o.Dir, FS: o.FS, SegmentBytes: o.SegmentBytes, TrailingBytes: o.SnapshotBytes / trailingPart,
 		Rebuild: o.Rebuild, Fatal: o.Fatal, Synced: o.Synced, Crowded: s.wakeKeeping, SurveyOnly: o.surveyOnly, Disk: disk,
+		Unapplied: s.bytesToApply,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open log: %w", err)

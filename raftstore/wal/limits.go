@@ -16,6 +16,8 @@ const (
 	copiedPart       = 2               // in a crowded or shrinking log, the groups share this part of a segment for their copies,
 	sparsePart       = 4               // unless the entries that no snapshot covers fill at most this part of the log
 	lastRoomPart     = 8               // even copies that empty a segment leave this part of the log's room
+	cushionPart      = 8               // a segment that is prepared ahead leaves this part of its size beside accepted commands
+	fullDiskTries    = 20              // to make a segment that the writer waits for
 	tailBytes        = 4 << 20         // newest entries of a group that are kept in memory
 	nodeTailBytes    = 16 << 20        // the same for all groups: see tailBudget
 	tailSweepBytes   = 1 << 20         // appended between trims of all tails
@@ -23,7 +25,8 @@ const (
 	markerIdle       = time.Second     // after this idle time, an empty frame proves that the last one was synced
 	stallAfter       = 2 * time.Second // a sync that takes longer counts as a hung disk
 
-	spareLook = time.Second // between checks that space is still ample
+	spareLook = time.Second           // between checks that space is still ample
+	roomLook  = 50 * time.Millisecond // between checks for the room to make a segment
 
 	slowSync = 500 * time.Millisecond // a frame that takes longer counts toward [Stall.For],
 	maxStall = 12 * time.Second       // which grows no further, so that a disk is trusted soon after it recovers

@@ -23,6 +23,7 @@ type Log struct {
 	onFatal      func(error)
 	onSync       func(took time.Duration)
 	disk         *disk.Space
+	unapplied    func() int64 // see [Options.Unapplied]
 
 	noting sync.Mutex // guards newest, and its file
 	newest uint64     // number in newestFile

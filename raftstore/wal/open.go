@@ -26,6 +26,7 @@ type Options struct {
 	Fatal      func(error)              // called once, when a write or sync failed: the node must stop
 	Synced     func(took time.Duration) // called after each sync with the time that writing and syncing took; must not block; nil: it is not measured
 	Crowded    func()                   // called when there are too many segments; must not block
+	Unapplied  func() int64             // returns the disk space that applying accepted commands will take; must not wait for the log; nil: none
 	SurveyOnly bool                     // leave damage as it is, and only report it
 }
 
@@ -34,9 +35,12 @@ func Open(o Options) (*Log, error) {
 	if o.Synced == nil {
 		o.Synced = func(time.Duration) {}
 	}
+	if o.Unapplied == nil {
+		o.Unapplied = func() int64 { return 0 }
+	}
 	w := &Log{
 		dir: filepath.Join(o.Dir, "wal"), fs: o.FS, segmentBytes: o.SegmentBytes, trailing: o.TrailingBytes, onFatal: o.Fatal, onSync: o.Synced, pressed: o.Crowded,
-		groups: map[uint16]*GroupLog{}, idle: true, disk: o.Disk,
+		groups: map[uint16]*GroupLog{}, idle: true, disk: o.Disk, unapplied: o.Unapplied,
 		wake: make(chan struct{}, 1), closing: make(chan struct{}), done: make(chan struct{}),
 	}
 	w.moved = sync.NewCond(&w.mu)

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/pushd/pushd/raftstore/disk"
@@ -105,13 +106,17 @@ type segmentPool struct {
 
 	asked uint64 // owned by the writer: number of the last segment that was requested
 
+	needed    atomic.Uint64 // number of the last segment that the writer has had to have
 	made      atomic.Uint64 // number of the newest segment that was made since Open
 	reuseFrom atomic.Uint64 // files of segments with lower numbers are not recycled
 
-	free []*segment // owned by the goroutine: oldest first
+	// Owned by the goroutine:
+	free    []*segment // oldest first
+	due     uint64     // number of a requested segment that is still to be made; 0 if there is none
+	unnoted *segment   // has its name, but newestFile lacks its number
 }
 
-// poolJob is a task of the pool. The zero value only removes spare files.
+// poolJob is a task of the pool. The zero value only wakes it.
 type poolJob struct {
 	prepare uint64   // prepare the segment with this number, or
 	free    *segment // free this segment
@@ -140,17 +145,31 @@ func (sp *segmentPool) run() {
 		if err = errors.Join(err, sp.removeSpares()); err != nil {
 			sp.w.poison(fmt.Errorf("%w: %w", ErrDisk, err))
 		}
-		if j.prepare != 0 {
-			s, err := sp.makeWithReserve(j.prepare)
+		sp.due = max(sp.due, j.prepare)
+		if sp.due != 0 && (sp.needed.Load() >= sp.due || !sp.crowdsOutCommands()) {
+			s, err := sp.makeWithReserve(sp.due)
+			sp.due = 0
 			sp.ready <- prepared{s, err}
 		}
 	}
 }
 
-// nextJob waits for a job. Spare files that depend on ample space are checked regularly, even if the log is idle.
+// crowdsOutCommands reports whether making a segment now would take space that accepted commands need to be applied.
+func (sp *segmentPool) crowdsOutCommands() bool {
+	if len(sp.free) > 0 || sp.unnoted != nil { // the file exists
+		return false
+	}
+	unapplied := sp.w.unapplied()
+	free, least := sp.w.disk.Free() // last, so that a command that is being applied counts twice rather than not at all
+	return least != 0 && unapplied > 0 && free < sp.w.segmentBytes+sp.w.segmentBytes/cushionPart+unapplied
+}
+
+// nextJob waits for a job. What depends on the free space is checked regularly, even if the log is idle.
 func (sp *segmentPool) nextJob() (j poolJob, open bool) {
 	var look <-chan time.Time
-	if len(sp.free) > fewSpares {
+	if sp.due != 0 {
+		look = time.After(roomLook)
+	} else if len(sp.free) > fewSpares {
 		look = time.After(spareLook)
 	}
 	select {
@@ -187,13 +206,23 @@ func (sp *segmentPool) prepare(number uint64) {
 	}
 }
 
-// next returns the requested segment. If preparing it failed earlier, since the disk was full, it is tried again.
+// next returns the requested segment. If preparing it failed earlier, it is tried again. On a full disk that is repeated
+// briefly, since another writer may hold the last space until its own write fails, or be removing the reserve file.
 func (sp *segmentPool) next(number uint64) (*segment, error) {
+	sp.needed.Store(number)
 	sp.prepare(number)
+	sp.jobs <- poolJob{} // an earlier request may be waiting for room
 	p := <-sp.ready
-	if p.err != nil {
+	again := func() prepared {
 		sp.jobs <- poolJob{prepare: number}
-		p = <-sp.ready
+		return <-sp.ready
+	}
+	if p.err != nil {
+		p = again()
+	}
+	for try := 0; try < fullDiskTries && errors.Is(p.err, syscall.ENOSPC); try++ {
+		time.Sleep(roomLook)
+		p = again()
 	}
 	return p.segment, p.err
 }
@@ -216,6 +245,9 @@ func (sp *segmentPool) close() {
 	for _, s := range sp.free {
 		_ = s.file.Close()
 	}
+	if sp.unnoted != nil {
+		_ = sp.unnoted.file.Close()
+	}
 	select {
 	case p := <-sp.ready:
 		if p.segment != nil {
@@ -225,9 +257,27 @@ func (sp *segmentPool) close() {
 	}
 }
 
-// make creates a segment under a temporary name, and renames it when its header is durable. So a segment with a bad
+// make creates a segment and notes its number. A second attempt keeps a file that already has its name: to the node, a
+// replaced segment means lost data.
+func (sp *segmentPool) make(number uint64, fill bool) (s *segment, err error) {
+	if sp.unnoted == nil {
+		sp.unnoted, err = sp.create(number, fill)
+		if err != nil {
+			return nil, err
+		}
+	}
+	err = sp.w.noteNewest(number)
+	if err != nil {
+		return nil, err
+	}
+	s, sp.unnoted = sp.unnoted, nil
+	sp.made.Store(number)
+	return s, nil
+}
+
+// create writes a segment under a temporary name, and renames it when its header is durable. So a segment with a bad
 // header is damaged, not unfinished.
-func (sp *segmentPool) make(number uint64, fill bool) (*segment, error) {
+func (sp *segmentPool) create(number uint64, fill bool) (*segment, error) {
 	s := &segment{number: number, salt: newSalt(), path: filepath.Join(sp.w.dir, segmentName(number)), size: sp.w.segmentBytes}
 	tmp := filepath.Join(sp.w.dir, nextName)
 	if err := sp.open(s, tmp, fill); err != nil {
@@ -246,10 +296,6 @@ func (sp *segmentPool) make(number uint64, fill bool) (*segment, error) {
 	if err := sp.w.fs.SyncDir(sp.w.dir); err != nil {
 		return nil, err
 	}
-	if err := sp.w.noteNewest(number); err != nil {
-		return nil, err
-	}
-	sp.made.Store(number)
 	return s, nil
 }
 
