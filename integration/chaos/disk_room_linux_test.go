@@ -117,7 +117,13 @@ func TestFastPublishersDoNotStopFollowersWithSmallDisks(t *testing.T) {
 		p.Dir = dirs[i]
 	}
 	harness.ServeCluster(nodes)
-	flood(nodes[0], `"code"`, func() bool { return slices.ContainsFunc(nodes, (*harness.Process).HasEnded) })
+	lacksRoom := func(p *harness.Process) bool { return strings.Contains(p.Stderr.String(), "until space is freed") }
+	for round := 0; !slices.ContainsFunc(nodes[1:], lacksRoom); round++ { // on a busy machine, other errors end a round
+		if round == 5 {
+			t.Fatal("the publishers have filled no disk")
+		}
+		flood(nodes[0], `"code"`, func() bool { return slices.ContainsFunc(nodes, (*harness.Process).HasEnded) })
+	}
 	for _, p := range nodes[1:] {
 		if p.HasEnded() {
 			t.Fatalf("%s has exited:\n%s", p.Name, p.Stderr)

@@ -3,9 +3,12 @@ package node
 import (
 	"log/slog"
 	"math"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestANodeWarnsWhileItsLiveHeapIsNearTheLimit(t *testing.T) {
@@ -33,8 +36,23 @@ func TestANodeWarnsWhileItsLiveHeapIsNearTheLimit(t *testing.T) {
 	}
 }
 
-func TestTheHeapIsComparedWithTheRuntimesLimit(t *testing.T) {
-	if got, want := readHeapUse().limitBytes, uint64(debug.SetMemoryLimit(-1)); got != want {
-		t.Errorf("got a limit of %d bytes, want %d", got, want)
-	}
+func TestTheStatusWarnsWhileTheRealHeapIsNearTheRuntimesLimit(t *testing.T) {
+	held := make([]byte, 64<<20)
+	defer runtime.KeepAlive(held)
+	runtime.GC()
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	synctest.Test(t, func(t *testing.T) {
+		var watch capacityWatch
+		go watch.run(t.Context(), slog.New(slog.DiscardHandler), func() map[string]uint64 { return nil })
+		for _, c := range []struct {
+			limitBytes int
+			warnings   int
+		}{{len(held), 1}, {1 << 40, 0}} {
+			debug.SetMemoryLimit(int64(c.limitBytes))
+			time.Sleep(3 * capacityPeriod)
+			if got := watch.warnings(); len(got) != c.warnings {
+				t.Errorf("with a limit of %d bytes, got the warnings %q", c.limitBytes, got)
+			}
+		}
+	})
 }
