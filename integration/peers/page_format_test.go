@@ -99,7 +99,7 @@ func TestThePageNamesTheMachinesOfTheRuns(t *testing.T) {
 
 func TestARunOnAnotherMachineNamesItsTables(t *testing.T) {
 	got := environmentMarkdown(t, [][]string{{"a", "10 May 2027", "Xeon"}, {"b", "1 June 2027", "EPYC"}, {"c", "9 May 2027", "Xeon"}})
-	if want := "Measured from 9 May 2027 to 10 May 2027, Xeon: a, c.\n\nMeasured on 1 June 2027, EPYC: b.\n"; got != want {
+	if want := "Measured from 9 May 2027 to 10 May 2027, Xeon.\n\nMeasured on 1 June 2027, EPYC: only b.\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -55,7 +55,8 @@ func moveDisturbances(b testing.TB, workload string, results []result) (bare []r
 	return bare
 }
 
-// environmentMarkdown names each machine of the runs once. If there are several, it also names their tables.
+// environmentMarkdown names each machine of the runs once. If there are several, it also names their tables, except
+// for the machine that has the most.
 func environmentMarkdown(b testing.TB, runs [][]string) string {
 	b.Helper()
 	var machines, paragraphs []string
@@ -71,10 +72,11 @@ func environmentMarkdown(b testing.TB, runs [][]string) string {
 		}
 		tables[m], dates[m] = append(tables[m], run[0]), append(dates[m], date)
 	}
-	for _, m := range machines {
+	slices.SortStableFunc(machines, func(a, b string) int { return len(tables[b]) - len(tables[a]) })
+	for i, m := range machines {
 		text := fmt.Sprintf("Measured %s, %s", dateRange(dates[m]), m)
-		if len(machines) > 1 {
-			text += ": " + strings.Join(tables[m], ", ")
+		if i > 0 {
+			text += ": only " + strings.Join(tables[m], ", ")
 		}
 		paragraphs = append(paragraphs, text+".\n")
 	}
