@@ -95,8 +95,15 @@ func (s *Store) checkRoom(bytes, counted int64) error {
 func (s *Store) measureSpare() int64 {
 	admitted, unapplied := s.accepted()
 	queued, _ := s.wal.Size()
+	capacity := s.wal.Capacity()
 	s.disk.Measure(time.Now()) // last, so that a command that moves on counts twice rather than not at all
-	return s.disk.Spare() - writesPerCommand*admitted - queued - unapplied
+	return s.limitToLog(s.disk.Spare()-queued-unapplied, capacity) - writesPerCommand*admitted
+}
+
+// limitToLog reduces the spare bytes where the disk's margin does not cover a segment of the log. Commands must then
+// either leave room for one, or fit into the capacity of the log's files.
+func (s *Store) limitToLog(spare, capacity int64) int64 {
+	return min(spare, max(spare-s.disk.Shortfall(), capacity-s.opts.SegmentBytes/logCushionPart))
 }
 
 // accepted returns the bytes of the commands on their way to the log, and those that applying the log's entries will take.
@@ -128,5 +135,5 @@ func (s *Store) Writable() error { return s.disk.Refusal(disk.Low) }
 // Full reports whether the disk is so full that followers on this node take no commands, and fall behind.
 func (s *Store) Full() bool {
 	_, unapplied := s.accepted()
-	return s.disk.Refusal(disk.Full) != nil || s.disk.Spare() < unapplied
+	return s.disk.Refusal(disk.Full) != nil || s.limitToLog(s.disk.Spare()-unapplied, s.wal.Capacity()) < 0
 }

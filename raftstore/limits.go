@@ -43,6 +43,7 @@ const (
 	maxStateMargin       = 2 << 20   // or this much, since a node stops if it cannot store an applied entry
 	lastFreeBytes        = 1 << 20   // with less free space, even commands that free space are refused
 	writesPerCommand     = 2         // to the log, and by the state machine
+	logCushionPart       = 4         // without room for another segment, commands leave this part of one unused
 	maxUnmeasuredBytes   = 1 << 20   // that are accepted between two measurements of the free space
 	compactionSegments   = 5         // log segments in whose space the broker can compact its largest file
 	maxAttachments       = 1 << 16

@@ -37,6 +37,7 @@ type Space struct {
 	state     atomic.Int32
 	free      atomic.Int64
 	spare     atomic.Int64
+	shortfall atomic.Int64
 	reserving atomic.Bool // the reserve file exists
 }
 
@@ -71,8 +72,14 @@ func (d *Space) margin(least int64) int64 {
 	if d.reserving.Load() {
 		return least / noRoomPart
 	}
-	return max(least/noRoomPart, min(d.reserve+d.reserve/4, least-least/noRoomPart))
+	return max(least/noRoomPart, min(d.segmentMargin(), least-least/noRoomPart))
 }
+
+func (d *Space) segmentMargin() int64 { return d.reserve + d.reserve/4 }
+
+// Shortfall returns how many bytes the margin lacked, at the last measurement, to cover the log's next segment. That is
+// 0 unless the minimum is small and the reserve file is missing.
+func (d *Space) Shortfall() int64 { return d.shortfall.Load() }
 
 // Free returns the number of free bytes, and the number below which no events are taken. Both are 0 if the file system
 // can not tell.
@@ -102,6 +109,11 @@ func (d *Space) Measure(now time.Time) Level {
 	}
 	d.free.Store(free)
 	d.spare.Store(free - d.margin(least))
+	if d.reserving.Load() {
+		d.shortfall.Store(0)
+	} else {
+		d.shortfall.Store(max(0, d.segmentMargin()-d.margin(least)))
+	}
 	if d.state.CompareAndSwap(int32(before), int32(next)) && before != next {
 		d.report(next, free, least)
 	}

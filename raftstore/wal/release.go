@@ -66,17 +66,37 @@ func (w *Log) mayCopy(size int64, from *segment) bool {
 	return size <= room-held || from.liveBytes.Load() <= min(held, room-room/lastRoomPart)
 }
 
+// Capacity returns how many more bytes the log can take without taking space from the disk. That is none while it may
+// be allocating a segment.
+func (w *Log) Capacity() int64 {
+	if w.pool.allocating.Load() {
+		return 0
+	}
+	return w.unused()
+}
+
+// unused returns the bytes that the log's files have left once the pending frames are written. It is negative if those
+// need another segment.
+func (w *Log) unused() int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	unused := w.unwritten - w.queued
+	if w.pool.made.Load() > w.segments[len(w.segments)-1].number {
+		unused += w.segmentBytes
+	}
+	return unused
+}
+
 // room returns the bytes left in the log's files, and in the segments that fit on the disk beside a margin.
 func (w *Log) room(margin int64) int64 {
-	w.mu.Lock()
-	room := w.unwritten - w.queued
-	if w.pool.made.Load() > w.segments[len(w.segments)-1].number {
-		room += w.segmentBytes
-	}
-	w.mu.Unlock()
+	room := w.unused()
+	postponed := w.pool.postponed.Load()
 	free, least := w.disk.Free() // last, so that a segment that is being made does not count twice
 	if least == 0 {
 		return math.MaxInt64
+	}
+	if postponed && free >= w.segmentBytes { // the commands that it waits for may in turn be waiting for the log to shrink
+		room, free = room+w.segmentBytes, free-w.segmentBytes
 	}
 	return room + (free-margin)/w.segmentBytes*w.segmentBytes
 }

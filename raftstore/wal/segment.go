@@ -106,9 +106,11 @@ type segmentPool struct {
 
 	asked uint64 // owned by the writer: number of the last segment that was requested
 
-	needed    atomic.Uint64 // number of the last segment that the writer has had to have
-	made      atomic.Uint64 // number of the newest segment that was made since Open
-	reuseFrom atomic.Uint64 // files of segments with lower numbers are not recycled
+	needed     atomic.Uint64 // number of the last segment that the writer has had to have
+	allocating atomic.Bool   // a new file may be taking its space
+	postponed  atomic.Bool   // the next segment fits on the disk, but waits for accepted commands
+	made       atomic.Uint64 // number of the newest segment that was made since Open
+	reuseFrom  atomic.Uint64 // files of segments with lower numbers are not recycled
 
 	// Owned by the goroutine:
 	free    []*segment // oldest first
@@ -146,22 +148,33 @@ func (sp *segmentPool) run() {
 			sp.w.poison(fmt.Errorf("%w: %w", ErrDisk, err))
 		}
 		sp.due = max(sp.due, j.prepare)
-		if sp.due != 0 && (sp.needed.Load() >= sp.due || !sp.crowdsOutCommands()) {
-			s, err := sp.makeWithReserve(sp.due)
-			sp.due = 0
-			sp.ready <- prepared{s, err}
+		if sp.due != 0 {
+			sp.makeDue()
 		}
 	}
 }
 
-// crowdsOutCommands reports whether making a segment now would take space that accepted commands need to be applied.
-func (sp *segmentPool) crowdsOutCommands() bool {
-	if len(sp.free) > 0 || sp.unnoted != nil { // the file exists
-		return false
+// makeDue makes the requested segment, unless the writer can wait for it and accepted commands need its space.
+func (sp *segmentPool) makeDue() {
+	grows := len(sp.free) == 0 && sp.unnoted == nil
+	sp.allocating.Store(grows) // first, so that either a new command sees this, or crowdsOutCommands sees the command
+	defer sp.allocating.Store(false)
+	postponed := grows && sp.due > sp.needed.Load() && sp.crowdsOutCommands()
+	sp.postponed.Store(postponed)
+	if postponed {
+		return
 	}
+	s, err := sp.makeWithReserve(sp.due)
+	sp.due = 0
+	sp.ready <- prepared{s, err}
+}
+
+// crowdsOutCommands reports whether a new segment fits on the disk, but only in space that accepted commands need.
+func (sp *segmentPool) crowdsOutCommands() bool {
 	unapplied := sp.w.unapplied()
-	free, least := sp.w.disk.Free() // last, so that a command that is being applied counts twice rather than not at all
-	return least != 0 && unapplied > 0 && free < sp.w.segmentBytes+sp.w.segmentBytes/cushionPart+unapplied
+	free, _ := sp.w.disk.Free() // last, so that a command that is being applied counts twice rather than not at all
+	left := free - sp.w.segmentBytes
+	return unapplied > 0 && left >= 0 && left < unapplied+sp.w.segmentBytes/cushionPart
 }
 
 // nextJob waits for a job. What depends on the free space is checked regularly, even if the log is idle.
