@@ -1,0 +1,104 @@
+package raftstore
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pushd/pushd/raftstore/disk"
+	"github.com/pushd/pushd/raftstore/disk/memdisk"
+)
+
+// The replay waits for a commit, the commit for room on the follower, and the room for copies into the next segment,
+// which waits for the replay.
+func TestARestartedFollowerShrinksItsLogWhileASegmentWaits(t *testing.T) {
+	const cramped, groups = "node-1", 12
+	for _, busyCommands := range []int{98, 102, 106, 109} { // they end at different places of a segment
+		t.Run(fmt.Sprint(busyCommands), func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				small := &finiteDisk{FS: memdisk.New()}
+				small.capacity.Store(scaledDisk)
+				disks := map[string]disk.FS{cramped: small, "node-2": memdisk.New(), "node-3": memdisk.New()}
+				nodes := newCluster(t, 3, func(o *Options) {
+					o.FS, o.SegmentBytes, o.SnapshotBytes = disks[o.NodeID], scaledSegment, 2*scaledSegment
+				})
+				for _, n := range nodes.nodes {
+					openRewound(t, n, groups, 0, nodes.ids())
+				}
+				for id := uint16(1); id < groups; id++ {
+					nodes.propose(id, strings.Repeat("q", scaledMiB*6/10))
+				}
+				for range busyCommands {
+					nodes.propose(0, strings.Repeat("x", scaledMiB))
+				}
+				time.Sleep(3 * time.Second)
+				nodes.stop(cramped)
+				for id := range uint16(groups) {
+					nodes.propose(id, "missed")
+				}
+				nodes.stop("node-2")
+				nodes.stop("node-3")
+
+				follower := nodes.start(cramped)
+				small.leave(21 * scaledMiB)
+				openRewound(t, follower, groups, scaledMiB/2, nil)
+				openRewound(t, nodes.start("node-2"), groups, 0, nil)
+				time.Sleep(time.Minute)
+				for id, sm := range follower.machines {
+					if sm.copiesOf("missed") == 0 {
+						t.Fatalf("group %d has not resumed; the log has %d segments", id, follower.store.Stats().Segments)
+					}
+				}
+			})
+		})
+	}
+}
+
+// rewoundStateless is a [rewound] with small snapshots.
+type rewoundStateless struct{ rewound }
+
+func (rewoundStateless) Snapshot() (Snapshot, error) { return echoSnapshot{}, nil }
+
+func openRewound(t *testing.T, n *testNode, groups uint16, freedEach int64, voters []string) {
+	for id := range groups {
+		sm := rewoundStateless{rewound{newEcho(), freedEach}}
+		g, err := n.store.OpenGroup(id, sm, voters)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.groups[id], n.machines[id] = g, sm.echo
+	}
+}
+
+// No reserve file and no second segment fit, but the disk is far above its minimum.
+func TestUnderASmallMinimumCommandsEndBeforeTheLogDoes(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := newFiniteNode(t, 1, func(o *Options) { o.MinFree, o.SnapshotBytes = scaledMiB, scaledDisk })
+		n.leader(0)
+		n.store.ReleaseReserve()
+		n.disk.leave(15 * scaledMiB)
+		propose := func() error {
+			synctest.Wait() // a segment that is being allocated refuses commands briefly
+			_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
+			return err
+		}
+		accepted, err := 0, propose()
+		for ; err == nil; err = propose() {
+			accepted++
+		}
+		if accepted < 10 || !errors.Is(err, ErrDiskFull) || !n.store.Full() || len(n.fatal) > 0 {
+			t.Fatalf("got %v after %d commands; the disk is full: %v", err, accepted, n.store.Full())
+		}
+		n.disk.leave(24 * scaledMiB)
+		time.Sleep(2 * time.Second)
+		for range 10 {
+			err = propose()
+			if err != nil {
+				t.Fatalf("with room for a segment, got %v", err)
+			}
+		}
+	})
+}
