@@ -284,6 +284,9 @@ func TestANodeCatchesUpAfterItsReplicaWasWrittenOff(t *testing.T) {
 func TestTransfersThatFillADiskTogetherAllFinish(t *testing.T) {
 	withArchive(t, 3, 4, func(a *archive) {
 		a.missDeletion(roomForOneCopy, 2)
+		// This also gives connections a buffer, like a socket's. Without one, a refusal and the leader's next chunk block
+		// each other for 30 s, and this test needs several rounds of refusals.
+		a.net.SetLatency(time.Millisecond)
 		a.Start(2)
 		a.wantCaughtUp()
 	})
