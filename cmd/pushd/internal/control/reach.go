@@ -35,6 +35,7 @@ const (
 type reach struct {
 	n          *Controller
 	complaints chan struct{} // capacity 1: a node cannot call this one
+	handedOver sync.Map      // the ids of the groups that leaveClosedPort has handed over in this round
 
 	mu    sync.Mutex         // guards peers
 	peers map[string]contact // by node id
@@ -54,6 +55,7 @@ func (r *reach) run(ctx context.Context) {
 	began := time.Now()
 	for round := 0; broker.Pause(ctx, probePeriod-time.Duration(began.UnixNano())%probePeriod-time.Since(began)); round++ {
 		began = time.Now()
+		r.handedOver.Clear()
 		r.probeRound(ctx, round)
 	}
 }

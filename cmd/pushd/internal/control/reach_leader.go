@@ -13,7 +13,11 @@ import (
 // can forward a request to it.
 
 // leaveClosedPort hands a group over if one of its voters cannot call this node. It returns false if none would do better.
+// A group that comes back stays until the next round of probes, since the two nodes disagree and one of them is out of date.
 func (n *Controller) leaveClosedPort(ctx context.Context, g *raftstore.Group, successors []string) bool {
+	if _, cameBack := n.reach.handedOver.Load(g.ID()); cameBack {
+		return false
+	}
 	self := n.dir.NodeID
 	voters := votersOf(g)
 	others := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return id == self || !n.responds(id) })
@@ -24,6 +28,7 @@ func (n *Controller) leaveClosedPort(ctx context.Context, g *raftstore.Group, su
 	slices.SortStableFunc(successors, func(a, b string) int { return n.reach.failures(a, self) - n.reach.failures(b, self) })
 	id := n.handToFirst(ctx, g, successors, n.fitToLead(ctx, g, others...), n.transferWithin(g, yieldDrain))
 	if id != "" {
+		n.reach.handedOver.Store(g.ID(), true)
 		n.log.Warn("leadership transferred, because other nodes cannot call this one", groupAttr(g), "node", n.nodeName(id))
 	}
 	return id != ""
