@@ -1,6 +1,11 @@
 package node
 
 import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -32,13 +37,24 @@ func TestGroupsDoNotCircleWhenAPathReopens(t *testing.T) {
 	})
 }
 
-func TestALeaderHandsOverEachTimeItsPortCloses(t *testing.T) {
-	const promptly = 3500 * time.Millisecond // two failed probes, and the one that reports them
+// The followers may depose the leader before it hands over, so only its log tells which happened.
+func TestALeaderHandsOverAgainWhenItsPortClosesAgain(t *testing.T) {
+	const (
+		promptly     = 3500 * time.Millisecond // two failed probes, and the one that reports them
+		mostClosures = 30
+	)
 	inSim(t, func(t *testing.T, s *sim) {
+		log, err := os.Create(filepath.Join(s.dir, "log"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer log.Close()
+		s.adjust = func(c *Config) { c.Log = slog.New(slog.NewTextHandler(log, nil)).With("at", c.NodeName) }
 		s.found()
 		time.Sleep(10 * time.Second) // the preferred replica leads
 		leader := s.leader()
-		for range 2 {
+		handOver := fmt.Sprintf(`because other nodes cannot call this one" at=%s partition=0 `, s.name(leader))
+		for range mostClosures {
 			s.within(time.Minute, "the preferred leader", func() bool { return s.leader() == leader })
 			time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1900 * time.Millisecond))) // just before a round
 			for i := range simFounders {
@@ -46,7 +62,15 @@ func TestALeaderHandsOverEachTimeItsPortCloses(t *testing.T) {
 			}
 			s.within(promptly, "another leader", func() bool { return s.leader() != leader })
 			s.Heal()
+			logged, err := os.ReadFile(log.Name())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if strings.Count(string(logged), handOver) >= 2 {
+				return
+			}
 		}
+		t.Errorf("%s handed over at most once in %d closures of its port", s.name(leader), mostClosures)
 	})
 }
 

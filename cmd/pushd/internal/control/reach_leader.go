@@ -13,7 +13,7 @@ import (
 // can forward a request to it.
 
 // leaveClosedPort hands a group over if one of its voters cannot call this node. It returns false if none would do better.
-// A group that comes back stays until the next round of probes, since the two nodes disagree and one of them is out of date.
+// It moves a group at most once in a round of probes, since a successor with outdated results would hand it straight back.
 func (n *Controller) leaveClosedPort(ctx context.Context, g *raftstore.Group, successors []string) bool {
 	if _, cameBack := n.reach.handedOver.Load(g.ID()); cameBack {
 		return false
