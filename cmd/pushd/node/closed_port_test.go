@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -133,19 +134,16 @@ func TestAReplicaThatCannotWinDeposesNoLeader(t *testing.T) {
 
 func (s *sim) wantElectionsToEnd() {
 	s.Helper()
-	terms := func() (list []uint64) {
+	terms := func() (list []map[uint16]uint64) {
 		for _, i := range s.up() {
-			list = append(list, s.node(i).probe().CatalogGroup().Term())
-			for _, r := range s.node(i).probe().Replicas() {
-				list = append(list, r.Term())
-			}
+			list = append(list, s.termsAt(i))
 		}
 		return list
 	}
 	time.Sleep(truthWithin)
 	before := terms()
 	time.Sleep(10 * time.Second)
-	if after := terms(); !slices.Equal(after, before) {
+	if after := terms(); !slices.EqualFunc(after, before, maps.Equal) {
 		s.Errorf("got the terms %v after %v, want no more elections", after, before)
 	}
 }
