@@ -3,6 +3,8 @@ package raftstore
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/pushd/pushd/raftstore/disk"
 	"github.com/pushd/pushd/raftstore/disk/memdisk"
+	"github.com/pushd/pushd/raftstore/wal"
 )
 
 // The replay waits for a commit, the commit for room on the follower, and the room for copies into the next segment,
@@ -73,15 +76,20 @@ func openRewound(t *testing.T, n *testNode, groups uint16, freedEach int64, vote
 	}
 }
 
+// dropReserve removes the reserve file. The next measurement of a roomy disk brings it back.
+func (n *finiteNode) dropReserve() {
+	synctest.Wait() // for a measurement that is under way
+	n.store.ReleaseReserve()
+}
+
 // No reserve file and no second segment fit, but the disk is far above its minimum.
 func TestUnderASmallMinimumCommandsEndBeforeTheLogDoes(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		n := newFiniteNode(t, 1, func(o *Options) { o.MinFree, o.SnapshotBytes = scaledMiB, scaledDisk })
 		n.leader(0)
-		n.store.ReleaseReserve()
+		n.dropReserve()
 		n.disk.leave(15 * scaledMiB)
 		propose := func() error {
-			synctest.Wait() // a segment that is being allocated refuses commands briefly
 			_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
 			return err
 		}
@@ -101,4 +109,48 @@ func TestUnderASmallMinimumCommandsEndBeforeTheLogDoes(t *testing.T) {
 			}
 		}
 	})
+}
+
+// slowToFree is a [finiteDisk] on which a failed allocation keeps the free space for a second.
+type slowToFree struct{ *finiteDisk }
+
+func (d slowToFree) Remove(name string) error {
+	if filepath.Base(name) == "next.tmp" {
+		time.Sleep(time.Second)
+	}
+	return d.finiteDisk.Remove(name)
+}
+
+func TestASegmentThatDoesNotFitRefusesNoCommandThatDoes(t *testing.T) {
+	for name, c := range map[string]struct {
+		reserve  bool
+		segments int
+	}{
+		"without the reserve file": {false, 1},
+		"with the reserve file":    {true, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				n := newFiniteNode(t, 1, func(o *Options) { o.FS, o.MinFree = slowToFree{o.FS.(*finiteDisk)}, 8*scaledMiB })
+				n.leader(0)
+				if !c.reserve {
+					n.dropReserve()
+				}
+				n.disk.leave(12 * scaledMiB)
+
+				for i := range 8 { // the fourth has the next segment prepared
+					_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
+					if err != nil {
+						t.Fatalf("command %d: %v", i+1, err)
+					}
+					synctest.Wait()
+				}
+
+				segments := slices.DeleteFunc(n.disk.Files(), func(name string) bool { return !wal.IsSegmentName(filepath.Base(name)) })
+				if len(segments) != c.segments {
+					t.Errorf("got the segments %q, want %d", segments, c.segments)
+				}
+			})
+		})
+	}
 }

@@ -31,8 +31,9 @@ const (
 type finiteDisk struct {
 	*memdisk.FS
 	capacity atomic.Int64
-	greedy   atomic.Bool // another program takes the space of each log segment that is freed
-	ranOut   atomic.Bool // a write has failed
+	greedy   atomic.Bool  // another program takes the space of each log segment that is freed
+	ranOut   atomic.Bool  // a write has failed
+	barred   atomic.Int64 // bytes that are reported as free but cannot be used, as under a quota
 }
 
 func (d *finiteDisk) used() (n int64) {
@@ -53,10 +54,13 @@ func (d *finiteDisk) leave(free int64) {
 }
 
 func (d *finiteDisk) Space(string) (free, total int64, err error) {
-	return d.free(), 10 * scaledMinimum, nil
+	return d.free() + d.barred.Load(), 10 * scaledMinimum, nil
 }
 
 func (d *finiteDisk) Remove(name string) error {
+	if filepath.Base(name) == "reserve.bin" && !slices.Contains(d.Files(), name) {
+		return fs.ErrNotExist // memdisk would report success
+	}
 	if d.greedy.Load() && strings.HasSuffix(name, ".free") {
 		d.capacity.Add(-int64(len(d.Bytes(name))))
 	}
@@ -380,7 +384,8 @@ func TestASegmentThatDoesNotFitLeavesTheFreeSpaceAlone(t *testing.T) {
 		n.leader(0)
 		n.disk.Lose(filepath.Join(n.dir, "reserve.bin"))
 		n.disk.leave(12 * scaledMiB)
-		n.load(1, 6*scaledMiB, "x") // has the next segment prepared
+		n.disk.barred.Store(scaledSegment) // so that the log tries
+		n.load(1, 6*scaledMiB, "x")        // has the next segment prepared
 		n.wantRest()
 		if slices.ContainsFunc(n.disk.Files(), func(name string) bool { return strings.HasSuffix(name, ".tmp") }) {
 			t.Errorf("got the files %q with %d bytes free, want no unfinished segment", n.disk.Files(), n.disk.free())

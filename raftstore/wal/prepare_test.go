@@ -135,6 +135,24 @@ func TestASegmentThatTheWriterNeedsDoesNotWaitForCommands(t *testing.T) {
 	})
 }
 
+// The free space may be too low a figure: a file system can compress, or keep blocks for root.
+func TestOnlyASegmentThatTheWriterNeedsIsTriedWithoutFreeSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := openWithUnapplied(t, MinSegmentBytes-1, 0)
+		defer func() { _ = w.Close() }()
+		l := joined(w, 1)
+		storeUpTo(t, l, 1, 3)
+		if made := w.pool.made.Load(); made != 1 {
+			t.Errorf("segment %d was prepared ahead", made)
+		}
+		began := time.Now()
+		storeUpTo(t, l, 4, 30)
+		if took := time.Since(began); took != 0 || w.current().number < 3 {
+			t.Errorf("the log has reached segment %d after %v", w.current().number, took)
+		}
+	})
+}
+
 // fixedSpaceFS always has the same free space. With 0, it cannot tell.
 type fixedSpaceFS struct {
 	*memdisk.FS

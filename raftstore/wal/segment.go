@@ -154,19 +154,41 @@ func (sp *segmentPool) run() {
 	}
 }
 
-// makeDue makes the requested segment, unless the writer can wait for it and accepted commands need its space.
+// makeDue makes the requested segment. If the writer can wait for it, it must fit on the disk beside accepted commands.
 func (sp *segmentPool) makeDue() {
 	grows := len(sp.free) == 0 && sp.unnoted == nil
+	early := grows && sp.due > sp.needed.Load()
+	lacksRoom := early && !sp.fits()
+	if lacksRoom { // on ext4, an attempt would take all the free space for a moment
+		sp.postponed.Store(false)
+		released := sp.w.disk.RemoveReserve(syscall.ENOSPC)
+		if !released {
+			sp.finishDue(nil, syscall.ENOSPC)
+			return
+		}
+	}
 	sp.allocating.Store(grows) // first, so that either a new command sees this, or crowdsOutCommands sees the command
-	defer sp.allocating.Store(false)
-	postponed := grows && sp.due > sp.needed.Load() && sp.crowdsOutCommands()
+	postponed := early && !lacksRoom && sp.crowdsOutCommands()
 	sp.postponed.Store(postponed)
 	if postponed {
+		sp.allocating.Store(false)
 		return
 	}
 	s, err := sp.makeWithReserve(sp.due)
+	sp.allocating.Store(false) // before the writer goes on, or its next command could still be refused
+	sp.finishDue(s, err)
+}
+
+// finishDue passes the requested segment to the writer, or the reason why there is none.
+func (sp *segmentPool) finishDue(s *segment, err error) {
 	sp.due = 0
 	sp.ready <- prepared{s, err}
+}
+
+// fits reports whether the free space holds a new segment. If the file system cannot tell, it does.
+func (sp *segmentPool) fits() bool {
+	free, least := sp.w.disk.Free()
+	return least == 0 || free >= sp.w.segmentBytes
 }
 
 // crowdsOutCommands reports whether a new segment fits on the disk, but only in space that accepted commands need.
