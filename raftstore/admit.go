@@ -79,12 +79,12 @@ func (s *Store) checkRoom(bytes, counted int64) error {
 	if err := s.disk.Refusal(disk.Full); err != nil {
 		return err
 	}
-	left := s.unmeasured.Add(-bytes)
-	if left >= 0 {
+	offered := s.offered.Add(bytes)
+	if offered <= s.measureAfter.Load() {
 		return nil
 	}
 	spare := s.measureSpare() + counted
-	s.unmeasured.Store(min(spare-bytes, maxUnmeasuredBytes))
+	s.measureAfter.Store(offered + min(spare-bytes, maxUnmeasuredBytes)) // so writes that came meanwhile use up the allowance
 	if spare < 0 {
 		return fmt.Errorf("%w: accepted events need the space that is left under %s", ErrDiskFull, s.opts.Dir)
 	}

@@ -32,7 +32,8 @@ type Store struct {
 
 	rebuilds, leaderships atomic.Uint64 // for Stats
 	shutdownFields        shutdownFields
-	unmeasured            atomic.Int64 // bytes that [Store.checkRoom] allows before it measures again
+	offered               atomic.Int64 // bytes of all writes that [Store.checkRoom] was asked about
+	measureAfter          atomic.Int64 // value of offered beyond which it measures the disk again
 
 	mu      sync.Mutex // guards what follows
 	closed  bool
