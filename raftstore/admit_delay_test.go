@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"errors"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -62,6 +63,36 @@ func TestALateMeasurementDoesNotOfferSpaceThatOthersHaveTaken(t *testing.T) {
 
 		if before < 20 || after > 2 || n.disk.ranOut.Load() {
 			t.Errorf("accepted %d commands before the result and %d after it; the disk ran out: %v", before, after, n.disk.ranOut.Load())
+		}
+	})
+}
+
+// slowUnlink is a [finiteDisk] whose removal of the reserve file returns a second after the space is free.
+type slowUnlink struct{ *finiteDisk }
+
+func (d slowUnlink) Remove(name string) error {
+	err := d.finiteDisk.Remove(name)
+	if filepath.Base(name) == "reserve.bin" {
+		time.Sleep(time.Second)
+	}
+	return err
+}
+
+func TestCommandsDoNotTakeTheSpaceThatTheReserveFileLeavesToASegment(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := newFiniteNode(t, 1, func(o *Options) { o.FS, o.MinFree = slowUnlink{o.FS.(*finiteDisk)}, 4*scaledMiB })
+		n.leader(0)
+		n.disk.leave(3 * scaledMiB)
+		n.load(1, 5*scaledMiB, "x") // has the next segment prepared
+		synctest.Wait()
+		if free := n.disk.free(); free < scaledSegment {
+			t.Fatalf("got %d free bytes, want those of the reserve file too", free)
+		}
+
+		_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
+
+		if !errors.Is(err, ErrDiskFull) {
+			t.Errorf("got %v, want %v", err, ErrDiskFull)
 		}
 	})
 }

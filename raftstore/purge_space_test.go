@@ -58,9 +58,6 @@ func (d *finiteDisk) Space(string) (free, total int64, err error) {
 }
 
 func (d *finiteDisk) Remove(name string) error {
-	if filepath.Base(name) == "reserve.bin" && !slices.Contains(d.Files(), name) {
-		return fs.ErrNotExist // memdisk would report success
-	}
 	if d.greedy.Load() && strings.HasSuffix(name, ".free") {
 		d.capacity.Add(-int64(len(d.Bytes(name))))
 	}
@@ -330,7 +327,7 @@ func TestOnlyCopiesThatEmptyASegmentUseTheLastHalfSegment(t *testing.T) {
 				for n.store.Stats().Segments < 5 {
 					busy()
 				}
-				n.disk.Lose(filepath.Join(n.dir, "reserve.bin"))
+				n.dropReserve()
 				n.disk.leave(12 * scaledMiB) // too little for another segment
 				for range 8 {
 					busy()

@@ -169,6 +169,9 @@ func (d *Space) keepReserve() {
 	d.reserving.Store(true)
 }
 
+// HasReserve reports whether the reserve file exists.
+func (d *Space) HasReserve() bool { return d.reserving.Load() }
+
 // RemoveReserve removes the reserve file if err says that the disk is full. It reports whether the caller should try
 // again.
 func (d *Space) RemoveReserve(err error) bool {

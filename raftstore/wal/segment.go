@@ -154,25 +154,27 @@ func (sp *segmentPool) run() {
 	}
 }
 
-// makeDue makes the requested segment. If the writer can wait for it, it must fit on the disk beside accepted commands.
+// makeDue makes the requested segment. One that the writer can wait for is postponed while accepted commands need its
+// space. If it does not fit, it takes the place of the reserve file or fails without an attempt, since on ext4 a failed
+// allocation takes all the free space for a moment.
 func (sp *segmentPool) makeDue() {
 	grows := len(sp.free) == 0 && sp.unnoted == nil
 	early := grows && sp.due > sp.needed.Load()
 	lacksRoom := early && !sp.fits()
-	if lacksRoom { // on ext4, an attempt would take all the free space for a moment
+	if lacksRoom && !sp.w.disk.HasReserve() {
 		sp.postponed.Store(false)
-		released := sp.w.disk.RemoveReserve(syscall.ENOSPC)
-		if !released {
-			sp.finishDue(nil, syscall.ENOSPC)
-			return
-		}
+		sp.finishDue(nil, syscall.ENOSPC)
+		return
 	}
 	sp.allocating.Store(grows) // first, so that either a new command sees this, or crowdsOutCommands sees the command
-	postponed := early && !lacksRoom && sp.crowdsOutCommands()
+	postponed := early && sp.crowdsOutCommands()
 	sp.postponed.Store(postponed)
 	if postponed {
 		sp.allocating.Store(false)
 		return
+	}
+	if lacksRoom {
+		sp.w.disk.RemoveReserve(syscall.ENOSPC)
 	}
 	s, err := sp.makeWithReserve(sp.due)
 	sp.allocating.Store(false) // before the writer goes on, or its next command could still be refused
