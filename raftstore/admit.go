@@ -84,7 +84,8 @@ func (s *Store) checkRoom(bytes, counted int64) error {
 		return nil
 	}
 	spare := s.measureSpare() + counted
-	s.measureAfter.Store(offered + min(spare-bytes, maxUnmeasuredBytes)) // so writes that came meanwhile use up the allowance
+	spentAt := offered + spare - bytes // writes that came during the measurement count against its result
+	s.measureAfter.Store(min(spentAt, s.offered.Load()+maxUnmeasuredBytes))
 	if spare < 0 {
 		return fmt.Errorf("%w: accepted events need the space that is left under %s", ErrDiskFull, s.opts.Dir)
 	}
