@@ -36,13 +36,9 @@ func TestALateMeasurementDoesNotOfferSpaceThatOthersHaveTaken(t *testing.T) {
 		openStoring(t, n.testNode, n.disk, 0, n.ids())
 		n.leader(0)
 		n.disk.leave(100 * scaledMiB)
-		propose := func() error {
-			_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
-			return err
-		}
 		fill := func() (accepted int) {
-			err := propose()
-			for ; err == nil; err = propose() {
+			err := n.proposeMiB()
+			for ; err == nil; err = n.proposeMiB() {
 				accepted++
 			}
 			if !errors.Is(err, ErrDiskFull) {
@@ -53,7 +49,7 @@ func TestALateMeasurementDoesNotOfferSpaceThatOthersHaveTaken(t *testing.T) {
 		n.store.disk.Measure(time.Now())
 		late.holdNext.Store(true)
 		var first sync.WaitGroup
-		first.Go(func() { _ = propose() })
+		first.Go(func() { _ = n.proposeMiB() })
 		synctest.Wait()
 
 		before := fill()
@@ -89,7 +85,7 @@ func TestCommandsDoNotTakeTheSpaceThatTheReserveFileLeavesToASegment(t *testing.
 			t.Fatalf("got %d free bytes, want those of the reserve file too", free)
 		}
 
-		_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
+		err := n.proposeMiB()
 
 		if !errors.Is(err, ErrDiskFull) {
 			t.Errorf("got %v, want %v", err, ErrDiskFull)

@@ -89,12 +89,8 @@ func TestUnderASmallMinimumCommandsEndBeforeTheLogDoes(t *testing.T) {
 		n.leader(0)
 		n.dropReserve()
 		n.disk.leave(15 * scaledMiB)
-		propose := func() error {
-			_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
-			return err
-		}
-		accepted, err := 0, propose()
-		for ; err == nil; err = propose() {
+		accepted, err := 0, n.proposeMiB()
+		for ; err == nil; err = n.proposeMiB() {
 			accepted++
 		}
 		if accepted < 10 || !errors.Is(err, ErrDiskFull) || !n.store.Full() || len(n.fatal) > 0 {
@@ -103,7 +99,7 @@ func TestUnderASmallMinimumCommandsEndBeforeTheLogDoes(t *testing.T) {
 		n.disk.leave(24 * scaledMiB)
 		time.Sleep(2 * time.Second)
 		for range 10 {
-			err = propose()
+			err = n.proposeMiB()
 			if err != nil {
 				t.Fatalf("with room for a segment, got %v", err)
 			}
@@ -139,7 +135,7 @@ func TestASegmentThatDoesNotFitRefusesNoCommandThatDoes(t *testing.T) {
 				n.disk.leave(12 * scaledMiB)
 
 				for i := range 8 { // the fourth has the next segment prepared
-					_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
+					err := n.proposeMiB()
 					if err != nil {
 						t.Fatalf("command %d: %v", i+1, err)
 					}

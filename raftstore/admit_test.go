@@ -147,7 +147,7 @@ func TestASecondLogSegmentDoesNotTakeTheSpaceOfAcceptedCommands(t *testing.T) {
 		openStoring(t, n.testNode, n.disk, 0, n.ids())
 		n.leader(0)
 		propose := func() {
-			_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
+			err := n.proposeMiB()
 			if err != nil {
 				t.Error(err)
 			}

@@ -161,6 +161,12 @@ func (n *finiteNode) load(rounds, size int, text string) {
 	}
 }
 
+// proposeMiB proposes a command of one scaled MiB to group 0, which may refuse it.
+func (n *finiteNode) proposeMiB() error {
+	_, err := n.groups[0].Propose(n.bounded(), make([]byte, scaledMiB))
+	return err
+}
+
 // wantRest checks that the log has not failed, and stops writing.
 func (n *finiteNode) wantRest() {
 	n.t.Helper()
