@@ -84,8 +84,8 @@ func (g Guard) control(_ context.Context, _, address string, _ syscall.RawConn) 
 	return g.Check(at)
 }
 
-func (g Guard) dialer(resolver *net.Resolver) *net.Dialer {
-	return &net.Dialer{Timeout: connectTimeout, KeepAlive: 30 * time.Second, ControlContext: g.control, Resolver: resolver}
+func (g Guard) dialer(resolver *net.Resolver) *nameDialer {
+	return &nameDialer{net.Dialer{Timeout: connectTimeout, KeepAlive: 30 * time.Second, ControlContext: g.control, Resolver: resolver}}
 }
 
 // Transport returns what makes requests to endpoints. It ignores HTTP_PROXY, since the guard would see only the

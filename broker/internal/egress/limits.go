@@ -7,7 +7,10 @@ const UserAgent = "pushd-webhook/1"
 
 const (
 	connectTimeout = 5 * time.Second
-	optionalLookup = time.Second // for a name that the proxy resolves anyway
+	lookupTimeout  = 12 * time.Second       // two silent name servers take 5 s each
+	minAddressTime = 2 * time.Second        // of connectTimeout, for one of a host's addresses
+	fallbackDelay  = 300 * time.Millisecond // before the other address family is tried, too
+	optionalLookup = time.Second            // for a name that the proxy resolves anyway
 	idleTimeout    = 90 * time.Second
 	idlePerHost    = 64       // as many as Web Push has requests in flight to a host; webhooks have fewer
 	maxAnswerHead  = 64 << 10 // bytes of a response's headers

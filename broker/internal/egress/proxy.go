@@ -148,7 +148,7 @@ func (p *Proxy) resolve(ctx context.Context, host string) ([]netip.Addr, error) 
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{addr}, nil
 	}
-	timeout := connectTimeout
+	timeout := lookupTimeout
 	if p.guard.Private {
 		timeout = optionalLookup
 	}
@@ -173,12 +173,7 @@ func (p *Proxy) dial(ctx context.Context, _, address string) (net.Conn, error) {
 }
 
 func (p *Proxy) tunnel(ctx context.Context, to string) (net.Conn, error) {
-	dialer := &net.Dialer{Timeout: connectTimeout}
-	dial := dialer.DialContext
-	if p.url.Scheme == "https" {
-		dial = (&tls.Dialer{NetDialer: dialer, Config: p.secure}).DialContext
-	}
-	c, err := dial(ctx, "tcp", HostPort(p.url))
+	c, err := p.dialProxy(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -187,6 +182,25 @@ func (p *Proxy) tunnel(ctx context.Context, to string) (net.Conn, error) {
 		return nil, fmt.Errorf("CONNECT %s: %w", to, err)
 	}
 	return c, nil
+}
+
+func (p *Proxy) dialProxy(ctx context.Context) (net.Conn, error) {
+	dialer := &nameDialer{net.Dialer{Timeout: connectTimeout}}
+	c, err := dialer.DialContext(ctx, "tcp", HostPort(p.url))
+	if err != nil || p.url.Scheme != "https" {
+		return c, err
+	}
+	config := cmp.Or(p.secure.Clone(), &tls.Config{MinVersion: tls.VersionTLS12})
+	config.ServerName = cmp.Or(config.ServerName, p.url.Hostname())
+	secured := tls.Client(c, config)
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	err = secured.HandshakeContext(ctx)
+	if err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	return secured, nil
 }
 
 // connect performs the CONNECT exchange (RFC 9110 §9.3.6). The reader's buffer can be dropped, because the client
