@@ -19,8 +19,14 @@ type listedTopics struct {
 	unread      int    // marks with markUnread
 	unsavedEnds int    // marks with markUnsavedEnd
 
-	missed map[uint64]bool // keys of the topics whose listed events expired unread, and of which no later one is saved
+	missed map[uint64]bool     // keys of the topics whose listed events expired unread, and of which no later one is saved
+	runs   map[uint64]savedRun // by key, of the topics that have had a gap
 }
+
+// savedRun is the events after a topic's last gap. A restore keeps only those, unless there are none.
+type savedRun struct{ after, last uint64 }
+
+func (r savedRun) events() uint64 { return max(r.last, r.after) - r.after }
 
 // topicMark has two flags and an offset: the topic's last listed one, or a higher one that was read before the list
 // was complete.
@@ -34,7 +40,7 @@ const (
 func (m topicMark) offset() uint64 { return uint64(m &^ (markUnread | markUnsavedEnd)) }
 
 func newListedTopics() *listedTopics {
-	return &listedTopics{seed: maphash.MakeSeed(), marks: map[uint64]topicMark{}, missed: map[uint64]bool{}}
+	return &listedTopics{seed: maphash.MakeSeed(), marks: map[uint64]topicMark{}, missed: map[uint64]bool{}, runs: map[uint64]savedRun{}}
 }
 
 func (l *listedTopics) key(topic string, epoch uint64) uint64 {
@@ -68,6 +74,9 @@ func (l *listedTopics) allRead() bool { return l.unread == 0 }
 // passEvent notes a saved event, and reports whether it may have been stored after the list was complete.
 func (l *listedTopics) passEvent(e *protocol.Event) (late bool) {
 	key := l.key(e.Topic, e.Epoch)
+	if run, cut := l.runs[key]; cut {
+		l.runs[key] = savedRun{run.after, e.Offset}
+	}
 	mark := l.marks[key]
 	if e.Offset < mark.offset() {
 		return false
@@ -85,6 +94,31 @@ func (l *listedTopics) passEvent(e *protocol.Event) (late bool) {
 		l.marks[key] = topicMark(mark.offset())
 	}
 	return l.complete && e.Offset > mark.offset()
+}
+
+// beginRun notes a gap before the events of its page are passed.
+func (l *listedTopics) beginRun(g *protocol.Gap) {
+	key := l.key(g.Topic, g.Epoch)
+	if run := l.runs[key]; g.To > run.after {
+		l.runs[key] = savedRun{g.To, run.last}
+	}
+}
+
+// hasCutTopics reports whether a restore would discard the saved beginning of some topic, or lack it.
+func (l *listedTopics) hasCutTopics() bool {
+	for _, run := range l.runs {
+		if run.events() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// lacksMost reports whether a restore would have less than half of what a topic has now, because of a gap.
+func (l *listedTopics) lacksMost(t *protocol.TopicInfo) bool {
+	key := l.key(t.Topic, t.Epoch)
+	saved := l.runs[key].events()
+	return t.Events > 0 && l.missed[key] || saved > 0 && 2*saved < t.Events
 }
 
 // passGap notes events that were gone before they could be saved.

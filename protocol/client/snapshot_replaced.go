@@ -32,14 +32,17 @@ func (b *backup) passExpired(ctx context.Context) error {
 	})
 }
 
-// saveReplacements reads on until it is up to date, for the topics whose listed events were replaced by newer ones.
+// saveReplacements reads on until it is up to date, for the topics most of whose events were replaced by newer ones.
 // Publishers may prevent that, so it has a budget. Afterwards, the missed topics are those of which it got no event.
 func (b *backup) saveReplacements(ctx context.Context) error {
-	events, bytes, err := b.forgetEmptied(ctx)
-	if err != nil || len(b.topics.missed) == 0 {
+	if len(b.topics.missed) == 0 && !b.topics.hasCutTopics() {
+		return nil
+	}
+	replaced, events, bytes, err := b.findReplaced(ctx)
+	if err != nil || len(replaced) == 0 {
 		return err
 	}
-	b.replaced = maps.Clone(b.topics.missed)
+	b.replaced = replaced
 	defer func() { b.replaced = nil }()
 	lastPage := b.pageBudget(events, bytes)
 	err = b.saveUntil(ctx, func() bool { return b.pages >= lastPage })
@@ -49,7 +52,9 @@ func (b *backup) saveReplacements(ctx context.Context) error {
 	if b.pages < lastPage {
 		clear(b.topics.missed) // the read is up to date, so the rest had no events
 	}
-	_, _, err = b.forgetEmptied(ctx)
+	if len(b.topics.missed) > 0 {
+		_, _, _, err = b.findReplaced(ctx)
+	}
 	return err
 }
 
@@ -59,19 +64,16 @@ func (b *backup) skips(e *protocol.Event) bool {
 	return b.replaced != nil && !b.replaced[b.topics.key(e.Topic, e.Epoch)] && !isFailureTopic(e.Topic)
 }
 
-// forgetEmptied keeps only the missed topics that still have events, which a gap does not tell. If any were missed, it
-// lists all topics again, and returns the number and size of their events.
-func (b *backup) forgetEmptied(ctx context.Context) (events, bytes uint64, err error) {
-	if len(b.topics.missed) == 0 {
-		return 0, 0, nil
-	}
-	replaced := map[uint64]bool{}
+// findReplaced lists all topics again, and returns those that the backup lacks most of, with the number and size of all
+// events. Afterwards, the missed topics are only those that still have events, which a gap does not tell.
+func (b *backup) findReplaced(ctx context.Context) (replaced map[uint64]bool, events, bytes uint64, err error) {
+	replaced = map[uint64]bool{}
 	err = b.admin.eachTopic(ctx, "", func(t *protocol.TopicInfo) {
 		events, bytes = events+t.Events, bytes+t.Bytes
-		if key := b.topics.key(t.Topic, t.Epoch); t.Events > 0 && b.topics.missed[key] {
-			replaced[key] = true
+		if b.topics.lacksMost(t) {
+			replaced[b.topics.key(t.Topic, t.Epoch)] = true
 		}
 	})
-	b.topics.missed = replaced
-	return events, bytes, err
+	maps.DeleteFunc(b.topics.missed, func(key uint64, _ bool) bool { return !replaced[key] })
+	return replaced, events, bytes, err
 }

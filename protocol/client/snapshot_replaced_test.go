@@ -142,3 +142,33 @@ func TestABackupHasAllEventsThatReplacedTheListedOnes(t *testing.T) {
 	got, _ := s.backUp(t, BackupOptions{Webhooks: true})
 	wantSaved(t, got, "chat/3", "chat/4", "chat/5")
 }
+
+// expireOldest removes a topic's events up to an offset.
+func (s *backupSource) expireOldest(topic string, upTo uint64) {
+	for i := range s.log {
+		if s.log[i].Topic == topic && s.log[i].Offset <= upTo {
+			s.log[i].gone = protocol.GapExpired
+		}
+	}
+}
+
+func TestABackupHasAtLeastHalfOfABusyTopic(t *testing.T) {
+	const retained = 20
+	for replaced := 1; replaced <= retained+5; replaced++ {
+		var s backupSource
+		s.publish("a", "a", "a", "a", "a")
+		s.publish(slices.Repeat([]string{"orders"}, retained)...)
+		s.onceListed(func() {
+			s.publish(slices.Repeat([]string{"orders"}, replaced)...)
+			s.expireOldest("orders", uint64(replaced))
+		})
+		got, _ := s.backUp(t, BackupOptions{Webhooks: true})
+		saved := len(slices.DeleteFunc(got, func(e string) bool { return !strings.HasPrefix(e, "orders/") }))
+		if saved < retained/2 {
+			t.Errorf("%d events replaced: got %d of %d, want at least half", replaced, saved, retained)
+		}
+		if replaced > 1 && replaced < retained/2 && saved == retained {
+			t.Errorf("%d events replaced: the backup read on, although it had most of the topic", replaced)
+		}
+	}
+}

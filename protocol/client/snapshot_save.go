@@ -330,6 +330,9 @@ func (b *backup) saveNextEvents(ctx context.Context, limit int) (upToDate bool, 
 	if err != nil {
 		return false, err
 	}
+	for i := range page.Gaps {
+		b.topics.beginRun(&page.Gaps[i])
+	}
 	for i := range page.Events {
 		e, err := page.Events[i].Event()
 		if err != nil {
