@@ -1,11 +1,17 @@
 package raftstore
 
-import "github.com/pushd/pushd/raftstore/disk"
+import (
+	"errors"
+
+	"github.com/pushd/pushd/raftstore/disk"
+)
 
 // bulkFile is a file that is written beside the log. A sync of the log queues behind all that the disk has been given,
 // so this file is synced after every small piece.
 type bulkFile struct {
 	disk.File
+	fs    disk.FS
+	path  string
 	dirty int // bytes since the last sync
 }
 
@@ -14,7 +20,16 @@ func openBulk(fsys disk.FS, path string, flag int) (disk.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &bulkFile{File: f}, nil
+	return &bulkFile{File: f, fs: fsys, path: path}, nil
+}
+
+// Sync removes the file if it fails. A transfer would otherwise resume after bytes that are only in the page cache.
+func (f *bulkFile) Sync() error {
+	err := f.File.Sync()
+	if err != nil {
+		return errors.Join(err, f.fs.Remove(f.path))
+	}
+	return nil
 }
 
 func (f *bulkFile) Write(b []byte) (int, error) { return f.wrote(f.File.Write(b)) }

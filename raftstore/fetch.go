@@ -190,7 +190,7 @@ func (x *attachmentReceiver) end(sum []byte) error {
 		return fmt.Errorf("%w: %q", errDiffers, x.now.Name)
 	}
 	if x.file == nil {
-		f, err := x.snapshots.fs.OpenFile(x.path(), os.O_RDWR, 0)
+		f, err := openBulk(x.snapshots.fs, x.path(), os.O_RDWR)
 		if err != nil {
 			return err
 		}

@@ -2,8 +2,9 @@ package raftstore
 
 import (
 	"errors"
-	"syscall"
 	"time"
+
+	"github.com/pushd/pushd/protocol/durable"
 )
 
 // Shortage describes a replica that needs its leader's snapshot, and has refused it for lack of disk space.
@@ -26,7 +27,7 @@ func (g *Group) Shortage() (Shortage, bool) {
 
 // noteShortage records a transfer's error, if it is for lack of disk space.
 func (g *Group) noteShortage(err error) {
-	if !errors.Is(err, ErrDiskFull) && !errors.Is(err, syscall.ENOSPC) {
+	if !errors.Is(err, ErrDiskFull) && !durable.IsFull(err) {
 		return
 	}
 	now := time.Now()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/pushd/pushd/protocol/durable"
 )
 
 // syncBytes of a large file are written between two syncs. The Raft log's syncs queue behind them on the same disk.
@@ -18,18 +20,21 @@ func Remove(path string) {
 
 // WriteSynced writes a whole file and makes it durable under its name.
 func WriteSynced(path string, b []byte) error {
-	if err := writeFile(path, b); err != nil {
-		return err
-	}
-	if err := syncFile(path); err != nil {
+	if err := replaceFile(path, b, true); err != nil {
 		return err
 	}
 	return SyncDir(filepath.Dir(path))
 }
 
 // writeFile writes a whole file, or leaves the old one. It does not sync the last piece.
-func writeFile(path string, b []byte) error {
+func writeFile(path string, b []byte) error { return replaceFile(path, b, false) }
+
+// replaceFile gives the file its name last, so that no start finds content there whose sync has failed.
+func replaceFile(path string, b []byte, synced bool) error {
 	err := writePieces(path+".tmp", b)
+	if err == nil && synced {
+		err = syncFile(path + ".tmp")
+	}
 	if err == nil {
 		err = os.Rename(path+".tmp", path)
 	}
@@ -49,7 +54,7 @@ func writePieces(path string, b []byte) error {
 		var n int
 		n, err = f.Write(b[:min(len(b), syncBytes)])
 		if b = b[n:]; err == nil && len(b) > 0 {
-			err = f.Sync()
+			err = durable.Sync(f)
 		}
 	}
 	return errors.Join(err, f.Close())
@@ -58,7 +63,7 @@ func writePieces(path string, b []byte) error {
 func syncFile(path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err == nil {
-		err = errors.Join(f.Sync(), f.Close())
+		err = errors.Join(durable.Sync(f), f.Close())
 	}
 	if err != nil {
 		return fmt.Errorf("sync %s: %w", path, err)
@@ -67,13 +72,4 @@ func syncFile(path string) error {
 }
 
 // SyncDir makes the names of files durable. A segment whose name is lost would look like one that retention removed.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(d.Sync(), d.Close()); err != nil {
-		return fmt.Errorf("sync %s: %w", dir, err)
-	}
-	return nil
-}
+func SyncDir(dir string) error { return durable.SyncDir(dir) }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushd/pushd/broker/internal/paging"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/durable"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -109,7 +110,7 @@ func (s *Segment) RepairSealedHead(compacted bool) (damaged bool, err error) {
 	if _, err = s.File.WriteAt(appendHead(nil, flagsCompacted*wire.Bit(compacted), s.First), 0); err != nil {
 		return true, fmt.Errorf("repair %s: %w", s.Path, err)
 	}
-	return true, s.File.Sync()
+	return true, durable.Sync(s.File)
 }
 
 // Full reports whether the segment takes no more records.

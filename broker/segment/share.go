@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/pushd/pushd/protocol/durable"
 )
 
 // Share makes a full segment's file, or its index file, available under a second path: by a hard link, or by a copy
@@ -44,7 +46,7 @@ func copyPrefix(from, to string, size int64) error {
 		return err
 	}
 	_, err = io.Copy(out, io.LimitReader(in, size))
-	if err = errors.Join(err, out.Sync(), out.Close()); err != nil {
+	if err = errors.Join(err, durable.Sync(out), out.Close()); err != nil {
 		return errors.Join(err, os.Remove(out.Name()))
 	}
 	if err := os.Rename(out.Name(), to); err != nil {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+
+	"github.com/pushd/pushd/protocol/durable"
 )
 
 // Span is the place of a record in the file of a segment.
@@ -69,7 +71,7 @@ func (w Span) Overwrite(raw []byte) error {
 	if _, err := w.Segment.File.WriteAt(raw, w.From); err != nil {
 		return fmt.Errorf("repair %s: %w", w.Segment.Path, err)
 	}
-	if err := w.Segment.File.Sync(); err != nil {
+	if err := durable.Sync(w.Segment.File); err != nil {
 		return fmt.Errorf("repair %s: %w", w.Segment.Path, err)
 	}
 	w.Segment.Damaged.Store(false)

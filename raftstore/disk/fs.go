@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushd/pushd/protocol/durable"
 )
 
 // FS is the file system of a store. Tests replace it to cut the power.
@@ -53,14 +55,7 @@ func (OS) Link(from, to string) error                   { return os.Link(from, t
 func (OS) Remove(name string) error                     { return os.Remove(name) }
 func (OS) RemoveAll(name string) error                  { return os.RemoveAll(name) }
 
-func (OS) SyncDir(name string) error {
-	d, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
-}
+func (OS) SyncDir(name string) error { return durable.SyncDir(name) }
 
 // Space returns what is free for a process without privileges, even for root: the last blocks are reserved.
 func (OS) Space(name string) (free, total int64, err error) {
@@ -98,4 +93,4 @@ func (f osFile) Allocate(size int64) error {
 	return allocate(f.File, size)
 }
 
-func (f osFile) Sync() error { return syncData(f.File) }
+func (f osFile) Sync() error { return durable.SyncData(f.File) }

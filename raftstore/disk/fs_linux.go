@@ -18,11 +18,6 @@ func allocateWith(fallocate func(fd int, mode uint32, offset, size int64) error,
 	return err
 }
 
-// syncData syncs a file without its times, which would cost another write.
-func syncData(f *os.File) error {
-	return uninterrupted(func() error { return unix.Fdatasync(int(f.Fd())) })
-}
-
 // blockBytes returns the unit of the block counts. Bsize is only the preferred I/O size: 1 MiB on virtiofs.
 func blockBytes(s *unix.Statfs_t) int64 {
 	if s.Frsize > 0 {

@@ -12,7 +12,5 @@ import (
 // stops.
 func allocate(f *os.File, size int64) error { return f.Truncate(size) }
 
-func syncData(f *os.File) error { return f.Sync() }
-
 // blockBytes returns the unit of the block counts.
 func blockBytes(s *unix.Statfs_t) int64 { return int64(s.Bsize) }

@@ -7,8 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
-	"syscall"
 	"time"
+
+	"github.com/pushd/pushd/protocol/durable"
 )
 
 const reserveName = "reserve.bin"
@@ -175,6 +176,5 @@ func (d *Space) HasReserve() bool { return d.reserving.Load() }
 // RemoveReserve removes the reserve file if err says that the disk is full. It reports whether the caller should try
 // again.
 func (d *Space) RemoveReserve(err error) bool {
-	full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	return full && d.reserving.CompareAndSwap(true, false) && d.fs.Remove(filepath.Join(d.dir, reserveName)) == nil
+	return durable.IsFull(err) && d.reserving.CompareAndSwap(true, false) && d.fs.Remove(filepath.Join(d.dir, reserveName)) == nil
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+
+	"github.com/pushd/pushd/protocol/durable"
 )
 
 // file is open for appending.
@@ -26,9 +28,11 @@ func create(path string) (*file, error) {
 	return created, nil
 }
 
-// append writes records, and syncs once.
+// append writes records, and syncs once. If the sync fails, it cuts them off, or the next start would read them from the
+// page cache and append after them.
 func (f *file) append(records []record) error {
 	var buffer []byte
+	before := f.size
 	for i := range records {
 		if buffer = appendRecord(buffer, &records[i]); len(buffer) >= writeBuffer || i == len(records)-1 {
 			if err := f.write(buffer); err != nil {
@@ -37,7 +41,11 @@ func (f *file) append(records []record) error {
 			buffer = buffer[:0]
 		}
 	}
-	return f.f.Sync()
+	err := durable.Sync(f.f)
+	if err != nil {
+		return errors.Join(err, f.f.Truncate(before))
+	}
+	return nil
 }
 
 func (f *file) write(b []byte) error {
@@ -54,9 +62,5 @@ func rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(to))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return durable.SyncDir(filepath.Dir(to))
 }

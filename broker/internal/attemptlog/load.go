@@ -7,6 +7,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"github.com/pushd/pushd/protocol/durable"
 )
 
 // contents is what a start finds.
@@ -90,7 +92,7 @@ func reopen(f *os.File) (size int64, closed bool, err error) {
 	if _, err := f.ReadAt(end, size); err != nil || size < int64(headerSize) || !bytes.Equal(end, want) {
 		return info.Size(), false, nil
 	}
-	return size, true, errors.Join(f.Truncate(size), f.Sync())
+	return size, true, errors.Join(f.Truncate(size), durable.Sync(f))
 }
 
 func (c *contents) apply(r *record) {

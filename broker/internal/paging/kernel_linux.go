@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushd/pushd/protocol/durable"
 )
 
 // Restricted reports whether the process must not ask which pages are in memory. A seccomp filter may kill a caller of
@@ -49,7 +51,7 @@ func disableReadahead(file *os.File) { _ = unix.Fadvise(int(file.Fd()), 0, 0, un
 
 func evict(path string, b []byte) {
 	if file, err := os.Open(path); err == nil {
-		_ = file.Sync()
+		_ = durable.Sync(file)
 		_ = unix.Madvise(b, unix.MADV_DONTNEED)
 		_ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)
 		_ = file.Close()
