@@ -30,3 +30,13 @@ var (
 	// ErrDisk says that a write or sync of the log failed; the node must stop.
 	ErrDisk = wal.ErrDisk
 )
+
+// KeptError says that damaged data was left as it is, because [Options].Replaceable has declined for some groups. The call
+// can be repeated.
+type KeptError struct {
+	Groups []uint16
+	Damage error
+}
+
+func (e *KeptError) Error() string { return e.Damage.Error() }
+func (e *KeptError) Unwrap() error { return e.Damage }

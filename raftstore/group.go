@@ -51,6 +51,9 @@ type Group struct {
 }
 
 func openGroup(s *Store, id uint16, sm StateMachine, bootstrap []string) (*Group, error) {
+	if why := s.wal.Lost(id); why != nil {
+		return nil, why
+	}
 	g := &Group{id: id, store: s, changes: make(chan struct{}, 1), unled: make(chan struct{}, 1)}
 	g.open, g.end = context.WithCancel(context.Background())
 	g.log = raftLog{s.wal.Group(id)}
@@ -125,20 +128,25 @@ func (g *Group) incarnate(begun bool) (uint32, error) {
 	return uint32(n), err
 }
 
-// checkComplete checks that the log and the snapshot together have all entries of the group.
+// checkComplete checks that the log and the snapshot together have all entries of the group. Only then does it change
+// the group's directory.
 func (g *Group) checkComplete(known bool) error {
 	m := g.snapshots.newest()
 	if m == nil {
 		m = &manifest{}
 	}
 	if !known && m.Index > 0 {
-		return fmt.Errorf("%w: there is a snapshot at index %d but the log does not know the group, so its vote is lost", ErrDamaged, m.Index)
+		return fmt.Errorf("%w: %s has a snapshot at index %d but the log does not know the group, so its vote is lost", ErrDamaged, g.snapshots.dir, m.Index)
 	}
 	if g.log.Start() > m.Index+1 {
-		return fmt.Errorf("%w: the log begins at index %d but the newest snapshot ends at %d", ErrDamaged, g.log.Start(), m.Index)
+		return fmt.Errorf("%w: %s is missing: the log begins at index %d but the newest snapshot ends at %d", ErrDamaged, g.snapshots.lacking(), g.log.Start(), m.Index)
 	}
 	g.log.Begin(m.Index)
-	return nil
+	err := g.snapshots.makeDir()
+	if err != nil || m.Index == 0 && g.log.Last() > 0 { // a state's manifest may yet return; the next snapshot cleans up
+		return err
+	}
+	return g.snapshots.clean()
 }
 
 // bootstrap writes the first configuration, unless the group has data. After a crash in between, the term is 1 and no

@@ -39,6 +39,11 @@ type Options struct {
 	// refuses always.
 	Rebuild func(damage error) error
 
+	// Replaceable reports whether the damaged replica of a group may be destroyed, because another copy is known to exist.
+	// Until then, its files stay as they are, and Open, OpenGroup or Reset returns a [KeptError]. It is asked after
+	// Rebuild, and must not block. nil: always.
+	Replaceable func(group uint16) bool
+
 	// Synced is called after each sync of the log with the time that writing and syncing took. It must not block. nil:
 	// it is not measured.
 	Synced func(took time.Duration)
@@ -58,6 +63,9 @@ func (o Options) withDefaults() Options {
 	o.SegmentBytes = cmp.Or(o.SegmentBytes, defaultSegmentBytes)
 	o.SnapshotBytes = cmp.Or(o.SnapshotBytes, snapshotBytes)
 	o.TransferRate = cmp.Or(o.TransferRate, transferRate)
+	if o.Replaceable == nil {
+		o.Replaceable = func(uint16) bool { return true }
+	}
 	if o.Fatal == nil {
 		o.Fatal = func(err error) { panic(err) }
 	}

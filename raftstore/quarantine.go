@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/raftstore/disk"
+	"github.com/pushd/pushd/raftstore/wal"
 )
 
 const (
@@ -18,39 +19,64 @@ const (
 	quarantineStamp = "20060102T150405.000000000Z"
 )
 
-// rebuildLost rebuilds the groups that lost records in the log. If a crash interrupts it, the next start finds the same
-// damage and does it again.
+// acceptDamage decides whether a damaged log may be opened. If any group may have lost records, all of them must be
+// replaceable first: the log could not be written to without making the loss permanent.
+func (s *Store) acceptDamage(d *wal.Damage) error {
+	if d.Err == nil || s.opts.surveyOnly {
+		return nil
+	}
+	if !d.Any {
+		return s.mayRebuild(d.Err)
+	}
+	ids, err := s.groupDirs("")
+	if err != nil {
+		return err
+	}
+	ids = slices.AppendSeq(ids, maps.Keys(d.Groups))
+	slices.Sort(ids)
+	return s.mayRebuild(d.Err, slices.Compact(ids)...)
+}
+
+// rebuildLost rebuilds the replaceable groups that lost records in the log, and leaves the others to [Store.OpenGroup]. If
+// a crash interrupts it, the next start finds the same damage and does it again.
 func (s *Store) rebuildLost() error {
 	d := s.wal.Damage()
 	if d == nil {
 		return nil
 	}
-	if d.Err != nil {
-		if err := s.mayRebuild(d.Err); err != nil {
-			return err
-		}
-		if len(d.Groups) == 0 {
+	s.lostAny = d.Any
+	if len(d.Groups) == 0 {
+		if d.Err != nil {
 			s.opts.Log.Error("part of the log is lost: its replicas start empty, and get their data from their leaders; check this disk", "err", d.Err)
 		}
-	}
-	s.lostAny = d.Any
-	for _, path := range d.Files {
-		s.keepCopy(path)
+		s.keepCopies(d.Files)
+		return s.wal.ResolveDamage()
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.Groups)) {
-		if err := s.setAside(id); err != nil {
+		if !s.opts.Replaceable(id) {
+			continue
+		}
+		if err := s.discard(id, d.Groups[id]); err != nil {
 			return err
 		}
-		s.noteRebuilt(id, d.Groups[id])
 	}
-	return s.wal.ResolveDamage()
+	return nil
 }
 
-func (s *Store) mayRebuild(damage error) error {
+// mayRebuild is the one decision about destroying damaged replicas.
+func (s *Store) mayRebuild(damage error, ids ...uint16) error {
 	if s.opts.Rebuild == nil {
 		return fmt.Errorf("%w: this node must not vote with it", damage)
 	}
-	return s.opts.Rebuild(damage)
+	err := s.opts.Rebuild(damage)
+	if err != nil {
+		return err
+	}
+	kept := slices.DeleteFunc(ids, s.opts.Replaceable)
+	if len(kept) > 0 {
+		return &KeptError{Groups: kept, Damage: damage}
+	}
+	return nil
 }
 
 // openOrRebuild opens a group. If its stored data is damaged, the replica is rebuilt.
@@ -62,7 +88,7 @@ func (s *Store) openOrRebuild(id uint16, sm StateMachine, bootstrap []string) (*
 	if !errors.Is(err, ErrDamaged) {
 		return g, err
 	}
-	if refused := s.mayRebuild(err); refused != nil {
+	if refused := s.mayRebuild(err, id); refused != nil {
 		return nil, refused
 	}
 	if err := s.discard(id, err); err != nil {
@@ -75,6 +101,9 @@ func (s *Store) openOrRebuild(id uint16, sm StateMachine, bootstrap []string) (*
 func (s *Store) discard(id uint16, why error) error {
 	if err := s.setAside(id); err != nil {
 		return err
+	}
+	if d := s.wal.Damage(); d != nil && len(d.Groups) == 1 && d.Groups[id] != nil { // the log frees its segments after this one
+		s.keepCopies(d.Files)
 	}
 	if err := s.wal.Drop(id); err != nil {
 		return err
@@ -114,15 +143,17 @@ func (s *Store) setAside(id uint16) error {
 	return errors.Join(s.opts.FS.SyncDir(filepath.Dir(to)), s.opts.FS.SyncDir(s.dir))
 }
 
-// keepCopy copies a damaged log segment to the quarantine, for the operator. The original stays, since other groups
-// need it.
-func (s *Store) keepCopy(path string) {
-	to, err := s.quarantined(filepath.Base(path))
-	if err == nil {
-		err = copyFile(s.opts.FS, path, to)
-	}
-	if err != nil {
-		s.opts.Log.Warn("a damaged file could not be copied to the quarantine", "file", path, "err", err)
+// keepCopies copies damaged log segments to the quarantine, for the operator. The originals stay, since other groups
+// need them.
+func (s *Store) keepCopies(paths []string) {
+	for _, path := range paths {
+		to, err := s.quarantined(filepath.Base(path))
+		if err == nil {
+			err = copyFile(s.opts.FS, path, to)
+		}
+		if err != nil {
+			s.opts.Log.Warn("a damaged file could not be copied to the quarantine", "file", path, "err", err)
+		}
 	}
 }
 
@@ -182,13 +213,13 @@ func (g *Group) Quarantined() error {
 }
 
 // Reset closes a group that was quarantined, and removes its damaged data, so that it can be opened again, empty.
-// Options.Rebuild may refuse.
+// Options.Rebuild or Options.Replaceable may refuse.
 func (s *Store) Reset(g *Group) error {
 	reason := g.Quarantined()
 	if reason == nil {
 		return nil
 	}
-	if err := s.mayRebuild(reason); err != nil {
+	if err := s.mayRebuild(reason, g.id); err != nil {
 		return err
 	}
 	g.close()

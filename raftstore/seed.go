@@ -24,8 +24,8 @@ type Seeds struct{ store *Store }
 func SeedsOf(s *Store) Seeds { return Seeds{s} }
 
 // Put stores a new group whose history is a snapshot. All voters must be seeded with equivalent snapshots before any
-// of them opens the group. It replaces the seed of a lower attempt, and refuses any other stored group. The snapshot's
-// Committed and Release are not called.
+// of them opens the group. It replaces the seed of a lower attempt or with lost records, and refuses any other stored
+// group. The snapshot's Committed and Release are not called.
 func (s Seeds) Put(id uint16, attempt uint64, voters []string, snap Snapshot) error {
 	if err := s.store.reserve(id); err != nil {
 		return err
@@ -36,8 +36,8 @@ func (s Seeds) Put(id uint16, attempt uint64, voters []string, snap Snapshot) er
 		defer s.store.mu.Unlock()
 		delete(s.store.groups, id)
 	}()
-	if s.store.wal.Group(id) != nil {
-		if old := s.Attempt(id); old == 0 || old >= attempt {
+	if lost := s.store.wal.Lost(id) != nil; lost || s.store.wal.Group(id) != nil {
+		if old := s.Attempt(id); !lost && (old == 0 || old >= attempt) {
 			return fmt.Errorf("seed group %d for attempt %d: newer data exists", id, attempt)
 		}
 		if err := s.store.forget(id); err != nil {
@@ -60,6 +60,9 @@ func (s Seeds) writeSeed(id uint16, voters []string, snap Snapshot) error {
 		return err
 	}
 	snapshots, err := openSnapshots(s.store.opts.FS, s.store.opts.Dir, s.store.groupPath(id), func(uint64) {})
+	if err == nil {
+		err = snapshots.makeDir()
+	}
 	if err != nil {
 		return err
 	}

@@ -133,17 +133,11 @@ type snapshotStore struct {
 	unreadable func(reason error)
 }
 
-// openSnapshots reads the newest snapshot of a group, and removes unfinished ones that a crash has left.
+// openSnapshots reads the newest snapshot of a group. It changes nothing.
 func openSnapshots(fsys disk.FS, root, dir string, saved func(uint64)) (*snapshotStore, error) {
 	s := &snapshotStore{root: root, dir: dir, fs: fsys, saved: saved}
-	if err := fsys.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create snapshot directory: %w", err)
-	}
-	if err := fsys.SyncDir(filepath.Dir(dir)); err != nil { // otherwise a crash could remove the directory
-		return nil, err
-	}
 	entries, err := fsys.ReadDir(dir)
-	if err != nil {
+	if err != nil && !disk.IsNotExist(err) {
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
 	for _, e := range entries {
@@ -162,7 +156,35 @@ func openSnapshots(fsys disk.FS, root, dir string, saved func(uint64)) (*snapsho
 	if err := s.verify(); err != nil {
 		return nil, err
 	}
-	return s, s.clean()
+	return s, nil
+}
+
+// makeDir creates the group's directory durably.
+func (s *snapshotStore) makeDir() error {
+	parent := filepath.Dir(s.dir)
+	hadParent, err := disk.Exists(s.fs, s.root, filepath.Base(parent))
+	if err == nil {
+		err = s.fs.MkdirAll(s.dir, 0o700)
+	}
+	if err == nil && !hadParent {
+		err = s.fs.SyncDir(s.root)
+	}
+	if err != nil {
+		return fmt.Errorf("create snapshot directory: %w", err)
+	}
+	return s.fs.SyncDir(parent)
+}
+
+// lacking returns the path of the manifest that the log needs, or a pattern if no state file tells its name.
+func (s *snapshotStore) lacking() string {
+	id := "*"
+	entries, _ := s.fs.ReadDir(s.dir) // without them, the pattern stands
+	for _, e := range entries {
+		if name, ok := strings.CutSuffix(e.Name(), stateSuffix); ok && !s.wanted(e.Name()) {
+			id = name
+		}
+	}
+	return filepath.Join(s.dir, id+manifestSuffix)
 }
 
 // verify checks that the newest snapshot can be restored. hashicorp/raft would only say that it can not.

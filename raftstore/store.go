@@ -3,7 +3,9 @@ package raftstore
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -51,14 +53,11 @@ func Open(o Options) (*Store, error) {
 		opts: o, dir: filepath.Join(o.Dir, "raft"), groups: map[uint16]*Group{}, rebuilt: map[uint16]error{},
 		housekeep: make(chan struct{}, 1), closing: make(chan struct{}),
 	}
-	if err := o.FS.MkdirAll(s.dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create raft directory: %w", err)
-	}
 	disk := disk.WatchSpace(disk.SpaceOptions{FS: o.FS, Dir: o.Dir, MinFree: o.MinFree, Reserve: o.SegmentBytes, Log: o.Log})
 	w, err := wal.Open(wal.Options{
 		Dir: o.Dir, FS: o.FS, SegmentBytes: o.SegmentBytes, TrailingBytes: o.SnapshotBytes / trailingPart,
-		Rebuild: o.Rebuild, Fatal: o.Fatal, Synced: o.Synced, Crowded: s.wakeKeeping, SurveyOnly: o.surveyOnly, Disk: disk,
-		Unapplied: s.bytesToApply,
+		Fatal: o.Fatal, Synced: o.Synced, Crowded: s.wakeKeeping, SurveyOnly: o.surveyOnly, Disk: disk, Unapplied: s.bytesToApply,
+		Rebuild: func(error) error { return nil }, Accept: s.acceptDamage, // which decides about a missing segment, too
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open log: %w", err)
@@ -118,7 +117,12 @@ func (s *Store) running(id uint16) *Group {
 
 // Groups returns the ids of the groups with state on disk, in order.
 func (s *Store) Groups() []uint16 {
-	return s.wal.GroupIDs()
+	ids := s.wal.GroupIDs()
+	if d := s.wal.Damage(); d != nil && !s.opts.surveyOnly {
+		ids = slices.AppendSeq(ids, maps.Keys(d.Groups))
+		slices.Sort(ids)
+	}
+	return ids
 }
 
 // OpenGroup starts this node's replica of a group. If the store has no data of the group, bootstrap decides: with a
@@ -224,21 +228,32 @@ func (s *Store) finishDrop(id uint16, aside string) error {
 }
 
 func (s *Store) finishDrops() error {
-	entries, err := s.opts.FS.ReadDir(s.dir)
+	ids, err := s.groupDirs(droppedPrefix)
 	if err != nil {
-		return fmt.Errorf("list groups: %w", err)
+		return err
 	}
-	for _, e := range entries {
-		name, ok := strings.CutPrefix(e.Name(), droppedPrefix+"g")
-		id, err := strconv.ParseUint(name, 10, 16)
-		if !ok || err != nil {
-			continue
-		}
-		if err := s.finishDrop(uint16(id), filepath.Join(s.dir, e.Name())); err != nil {
+	for _, id := range ids {
+		if err := s.finishDrop(id, filepath.Join(s.dir, droppedPrefix+groupDir(id))); err != nil {
 			return fmt.Errorf("finish dropping group %d: %w", id, err)
 		}
 	}
 	return nil
+}
+
+// groupDirs lists the groups that have a directory whose name begins with a prefix.
+func (s *Store) groupDirs(prefix string) (ids []uint16, err error) {
+	entries, err := s.opts.FS.ReadDir(s.dir)
+	if err != nil && !disk.IsNotExist(err) {
+		return nil, fmt.Errorf("list groups: %w", err)
+	}
+	for _, e := range entries {
+		number, ok := strings.CutPrefix(e.Name(), prefix+"g")
+		id, err := strconv.ParseUint(number, 10, 16)
+		if ok && err == nil {
+			ids = append(ids, uint16(id))
+		}
+	}
+	return ids, nil
 }
 
 // signal wakes the goroutine that receives from a channel of capacity 1. If a signal is waiting already, it does
@@ -299,6 +314,9 @@ func (s *Store) snapshot(g *Group) {
 	case <-s.closing:
 		return
 	default:
+	}
+	if g.Quarantined() != nil {
+		return
 	}
 	if err := g.Snapshot(); err != nil {
 		s.opts.Log.Warn("snapshot of a group failed; retrying", "group", g.id, "err", err)

@@ -77,6 +77,8 @@ func (g *gaps) resolve(from, to uint64) {
 
 // Lost returns why a group may have lost records, nil if it has not.
 func (w *Log) Lost(group uint16) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if g := w.gaps.suspects[group]; g != nil {
 		return g.why
 	}
@@ -93,6 +95,8 @@ type Damage struct {
 
 // Damage returns the damage that was found, nil if there is none.
 func (w *Log) Damage() *Damage {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if len(w.gaps.list) == 0 {
 		return nil
 	}
@@ -107,4 +111,42 @@ func (w *Log) Damage() *Damage {
 		}
 	}
 	return d
+}
+
+// dropLost drops a group that has lost records, if it is one. The last of them resolves the damage.
+func (w *Log) dropLost(id uint16) error {
+	w.mu.Lock()
+	if w.gaps.suspects[id] == nil {
+		w.mu.Unlock()
+		return nil
+	}
+	w.gaps.dropped(id)
+	lsn, last := w.addDropped(id), len(w.gaps.suspects) == 0
+	w.mu.Unlock()
+	if last {
+		return w.ResolveDamage()
+	}
+	w.Kick()
+	return w.Wait(lsn)
+}
+
+// ResolveDamage durably notes that the groups which lost records were rebuilt.
+func (w *Log) ResolveDamage() error {
+	w.mu.Lock()
+	var lsn uint64
+	for id := range w.gaps.suspects {
+		lsn = w.addDropped(id)
+	}
+	for _, g := range w.gaps.list {
+		f := w.openFrame(recordHeaderSize + 16)
+		f.buf = appendIndexRecord(f.buf, recordResolved, 0, g.from, g.to)
+		lsn = f.lsn
+	}
+	w.gaps = gaps{}
+	w.mu.Unlock()
+	w.Kick()
+	if err := w.Wait(lsn); err != nil {
+		return err
+	}
+	return w.noteNewest(w.current().number)
 }

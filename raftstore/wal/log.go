@@ -46,6 +46,7 @@ type Log struct {
 	waiters   []waiter   // in order of lsn
 	groups    map[uint16]*GroupLog
 	segments  []*segment // oldest first; the last is written to
+	gaps      gaps       // lost frames that recovery has found
 	err       error      // why the wal failed or closed
 	leaving   bool       // the transport is closed, so Wait may return errors
 
@@ -58,7 +59,6 @@ type Log struct {
 	idle    bool     // owned by the writer: the last frame was a marker
 	before  []uint16 // owned by the writer: groups with records in the last frame
 	names   []byte   // owned by the writer: before, encoded
-	gaps    gaps     // lost frames that recovery has found
 }
 
 // frame is a list of records that are written and synced together.
@@ -440,7 +440,7 @@ func (w *Log) Join(l *GroupLog) {
 func (w *Log) Drop(id uint16) error {
 	l := w.Group(id)
 	if l == nil {
-		return nil
+		return w.dropLost(id)
 	}
 	l.mu.Lock()
 	w.mu.Lock()
@@ -459,27 +459,6 @@ func (w *Log) addDropped(id uint16) (lsn uint64) {
 	f.buf = appendRecord(f.buf, recordDropped, id)
 	w.dropped.Store(true)
 	return f.lsn
-}
-
-// ResolveDamage durably notes that the groups which lost records were rebuilt.
-func (w *Log) ResolveDamage() error {
-	w.mu.Lock()
-	var lsn uint64
-	for id := range w.gaps.suspects {
-		lsn = w.addDropped(id)
-	}
-	for _, g := range w.gaps.list {
-		f := w.openFrame(recordHeaderSize + 16)
-		f.buf = appendIndexRecord(f.buf, recordResolved, 0, g.from, g.to)
-		lsn = f.lsn
-	}
-	w.gaps = gaps{}
-	w.mu.Unlock()
-	w.Kick()
-	if err := w.Wait(lsn); err != nil {
-		return err
-	}
-	return w.noteNewest(w.current().number)
 }
 
 // Size returns how many bytes wait to be written, and how many segments there are.

@@ -33,7 +33,7 @@ func (w *Log) noteNewest(number uint64) error {
 	return nil
 }
 
-// missingNewest returns an error if the newest segment is missing. If newestFile is missing or damaged, no segment
+// missingNewest returns [ErrDamaged] if the newest segment is missing. If newestFile is missing or damaged, no segment
 // counts as missing.
 func (w *Log) missingNewest() error {
 	b, err := disk.ReadFile(w.fs, filepath.Join(filepath.Dir(w.dir), newestFile), 1<<10)
@@ -47,5 +47,5 @@ func (w *Log) missingNewest() error {
 	if n := len(w.segments); n > 0 && w.segments[n-1].number >= number {
 		return nil
 	}
-	return fmt.Errorf("%w: %s is missing", ErrDamaged, filepath.Join(w.dir, segmentName(number)))
+	return fmt.Errorf("%w: %s is missing", ErrDamaged, w.segmentPath(number))
 }

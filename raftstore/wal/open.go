@@ -22,7 +22,10 @@ type Options struct {
 	TrailingBytes int64       // bytes of log that a group keeps before a snapshot, for followers that lag
 
 	// Rebuild decides whether the log may be opened without its newest segment: an error refuses. nil refuses, too.
-	Rebuild    func(damage error) error
+	Rebuild func(damage error) error
+	// Accept decides about all damage that the replay has found, before any segment changes: an error refuses. nil accepts.
+	Accept func(*Damage) error
+
 	Fatal      func(error)              // called once, when a write or sync failed: the node must stop
 	Synced     func(took time.Duration) // called after each sync with the time that writing and syncing took; must not block; nil: it is not measured
 	Crowded    func()                   // called when there are too many segments; must not block
@@ -45,13 +48,7 @@ func Open(o Options) (*Log, error) {
 	}
 	w.moved = sync.NewCond(&w.mu)
 	w.pool = newSegmentPool(w)
-	if err := w.fs.MkdirAll(w.dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create log directory: %w", err)
-	}
-	if o.SurveyOnly {
-		o.Rebuild = func(error) error { return nil } // the log is only looked at
-	}
-	if err := w.recover(o.Rebuild, o.SurveyOnly); err != nil {
+	if err := w.recover(o); err != nil {
 		for _, s := range w.segments {
 			_ = s.file.Close()
 		}
@@ -64,38 +61,55 @@ func Open(o Options) (*Log, error) {
 	return w, nil
 }
 
-// recover reads the log. If the newest segment is missing, it calls rebuild before it changes anything.
-func (w *Log) recover(rebuild func(damage error) error, surveyOnly bool) error {
+// recover reads the log. It changes no segment before o has accepted the damage, so that putting a file back undoes it.
+func (w *Log) recover(o Options) error {
 	if err := w.openSegments(); err != nil {
 		return err
 	}
 	missing := w.missingNewest()
-	if missing != nil {
-		if rebuild == nil || surveyOnly && len(w.segments) == 0 {
-			return missing
-		}
-		if err := rebuild(missing); err != nil {
-			return err
-		}
+	err := o.mayLack(missing, len(w.segments))
+	if err != nil {
+		return err
 	}
-	if len(w.segments) == 0 {
-		if err := w.create(); err != nil || missing == nil {
-			return err
-		}
+	if len(w.segments) == 0 && missing == nil {
+		return w.create()
 	}
 	r := newRecovery(w)
-	used := 0
-	for i, s := range w.segments {
-		end, err := r.segment(s)
-		if err != nil {
-			return fmt.Errorf("%s: %w", s.path, err)
-		}
-		if end > segmentHeaderSize { // otherwise it was prepared, and not used before the crash
-			used, w.offset = i+1, end
-		}
+	err = r.replay(missing)
+	if err != nil {
+		return err
 	}
-	if missing == nil { // otherwise the segment has to count as missing until the damage is resolved
-		newest := w.segments[max(used, 1)-1].number
+	if damage := w.Damage(); damage != nil && o.Accept != nil {
+		err = o.Accept(damage)
+	}
+	switch {
+	case err != nil:
+		return err
+	case len(w.segments) == 0:
+		return w.create()
+	case o.SurveyOnly:
+		return nil
+	}
+	return w.resume(r)
+}
+
+// mayLack returns an error unless the log may be opened after this result of [Log.missingNewest].
+func (o *Options) mayLack(missing error, segments int) error {
+	switch {
+	case !errors.Is(missing, ErrDamaged): // such as a denied access, which says nothing about the segments
+		return missing
+	case o.SurveyOnly && segments > 0: // the log is only looked at
+		return nil
+	case o.SurveyOnly, o.Rebuild == nil:
+		return missing
+	}
+	return o.Rebuild(missing)
+}
+
+// resume prepares the files for the writer, which continues after the last valid frame.
+func (w *Log) resume(r *recovery) error {
+	if r.damage == nil { // otherwise the end of the log has to count as lost until the damage is resolved
+		newest := w.segments[r.used-1].number
 		err := w.noteNewest(newest)
 		if err != nil && w.disk.RemoveReserve(err) { // something else has filled the disk since
 			err = w.noteNewest(newest)
@@ -104,23 +118,24 @@ func (w *Log) recover(rebuild func(damage error) error, surveyOnly bool) error {
 			return err
 		}
 	}
-	if err := w.dropUnused(max(used, 1)); err != nil {
+	err := w.dropUnused(r.used)
+	if err != nil {
 		return err
 	}
-	w.offset = max(w.offset, segmentHeaderSize)
-	if missing != nil {
-		r.damage = missing
+	err = r.rewriteLastFrame()
+	if err != nil {
+		return err
 	}
-	r.finish()
-	// If the process was killed between write and sync, the data may only be in the page cache.
-	if err := w.current().file.Sync(); err != nil {
-		return fmt.Errorf("sync %s: %w", w.current().path, err)
-	}
+	r.restate()
 	return nil
 }
 
 // create makes the first segment, without writing all its blocks, so that a new node starts fast.
 func (w *Log) create() error {
+	err := w.fs.MkdirAll(w.dir, 0o700)
+	if err != nil {
+		return fmt.Errorf("create log directory: %w", err)
+	}
 	s, err := w.pool.make(1, false)
 	if err != nil {
 		return err
@@ -130,10 +145,12 @@ func (w *Log) create() error {
 	return w.fs.SyncDir(filepath.Dir(w.dir))
 }
 
+func (w *Log) segmentPath(number uint64) string { return filepath.Join(w.dir, segmentName(number)) }
+
 // openSegments opens the segments in order, and removes unfinished files that a crash has left.
 func (w *Log) openSegments() error {
 	entries, err := w.fs.ReadDir(w.dir)
-	if err != nil {
+	if err != nil && !disk.IsNotExist(err) {
 		return fmt.Errorf("list log segments: %w", err)
 	}
 	for _, e := range entries {
@@ -158,7 +175,7 @@ func (w *Log) openSegments() error {
 	})
 	for i, s := range w.segments[min(1, len(w.segments)):] {
 		if before := w.segments[i]; before.number+1 != s.number {
-			s.damage = fmt.Errorf("%w: segments between %s and %s are missing", ErrDamaged, before.path, s.path)
+			s.damage = fmt.Errorf("%w: %s is missing, or %s and all before it are left from an older copy", ErrDamaged, w.segmentPath(before.number+1), before.path)
 		}
 	}
 	if n := len(w.segments); n > 0 {

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -19,13 +20,14 @@ import (
 type crampedFS struct {
 	*memdisk.FS
 	prefix   string
+	err      error // nil means ENOSPC
 	full     atomic.Bool
 	replaced atomic.Bool // a segment's name was given to a second file
 }
 
 func (c *crampedFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	if c.full.Load() && strings.HasPrefix(filepath.Base(name), c.prefix) {
-		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.ENOSPC}
+		return nil, &fs.PathError{Op: "open", Path: name, Err: cmp.Or(c.err, error(syscall.ENOSPC))}
 	}
 	return c.FS.OpenFile(name, flag, perm)
 }
@@ -71,10 +73,15 @@ func TestASegmentIsMadeOnceEvenIfItsNumberCannotBeNotedAtFirst(t *testing.T) {
 }
 
 func TestTheLogOutlastsOnlyABriefLackOfRoomForASegment(t *testing.T) {
-	for lack, want := range map[time.Duration]error{300 * time.Millisecond: nil, time.Minute: syscall.ENOSPC} {
+	outlastLackOfRoom(t, syscall.ENOSPC)
+	outlastLackOfRoom(t, syscall.EDQUOT)
+}
+
+func outlastLackOfRoom(t *testing.T, full error) {
+	for lack, want := range map[time.Duration]error{300 * time.Millisecond: nil, time.Minute: full} {
 		t.Run(lack.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				fsys := &crampedFS{FS: memdisk.New(), prefix: nextName}
+				fsys := &crampedFS{FS: memdisk.New(), prefix: nextName, err: full}
 				w := openTestWAL(t, fsys)
 				defer func() { _ = w.Close() }()
 				w.Leave()

@@ -3,6 +3,8 @@ package wal
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
+	"slices"
 )
 
 // recovery reads the log at start. Frames are numbered without gaps, and a frame is written only after the one before
@@ -15,10 +17,67 @@ type recovery struct {
 	in       *segment // the segment of that frame
 	damage   error    // damaged bytes since the last valid frame
 	gaps     gaps
+
+	used    int             // segments up to the last one that was written to, and at least 1
+	last    int64           // where the newest valid frame begins
+	present map[uint16]bool // groups with records in the segment of that frame
 }
 
 func newRecovery(w *Log) *recovery {
-	return &recovery{w: w, gaps: gaps{suspects: map[uint16]*gap{}}}
+	return &recovery{w: w, gaps: gaps{suspects: map[uint16]*gap{}}, used: 1, present: map[uint16]bool{}}
+}
+
+// replay reads all segments, and changes none. missing is why the log lacks its end, or nil.
+func (r *recovery) replay(missing error) error {
+	w := r.w
+	w.offset = segmentHeaderSize
+	for i, s := range w.segments {
+		end, err := r.segment(s)
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.path, err)
+		}
+		if end > segmentHeaderSize { // otherwise it was prepared, and not used before the crash
+			r.used, w.offset = i+1, end
+		}
+	}
+	if missing != nil {
+		r.damage = missing
+	}
+	r.finish()
+	return nil
+}
+
+// rewriteLastFrame makes the newest frame durable. The process may have been killed before its sync, or that sync may have
+// failed. The frame is then only in the page cache, and after a failure a sync alone would not write it.
+func (r *recovery) rewriteLastFrame() error {
+	s := r.w.current()
+	if r.in != s {
+		return nil
+	}
+	frame := make([]byte, r.w.offset-r.last)
+	_, err := s.file.ReadAt(frame, r.last)
+	if err == nil {
+		_, err = s.file.WriteAt(frame, r.last)
+	}
+	if err == nil {
+		err = s.file.Sync()
+	}
+	if err != nil {
+		return fmt.Errorf("write the last frame of %s again: %w", s.path, err)
+	}
+	return nil
+}
+
+// restate adds the state of each group that the last segment does not begin with, because the group counted as damaged
+// then. Its term and vote would otherwise go with the earlier segments.
+func (r *recovery) restate() {
+	for _, id := range slices.Sorted(maps.Keys(r.w.groups)) {
+		if !r.present[id] {
+			st := r.w.groups[id].state()
+			f := r.w.pending(recordHeaderSize, id)
+			f.buf = appendStateRecord(f.buf, id, st, slices.Sorted(maps.Keys(st.kv)))
+		}
+	}
 }
 
 // segment replays a segment, and returns where its last valid frame ends.
@@ -75,7 +134,10 @@ func (r *recovery) next(s *segment, at int64, sequence uint64, payload []byte) e
 		}
 		r.lose(sequence, payload, why)
 	}
-	r.damage, r.in, r.expected, r.groups = nil, s, sequence+1, r.groups[:0]
+	if r.in != s {
+		clear(r.present)
+	}
+	r.damage, r.in, r.last, r.expected, r.groups = nil, s, at, sequence+1, r.groups[:0]
 	return r.frame(s, at+frameHeaderSize, payload)
 }
 
@@ -159,7 +221,7 @@ func (r *recovery) record(s *segment, at int64, rec record) error {
 		}
 		return nil
 	}
-	r.groups = append(r.groups, rec.group)
+	r.groups, r.present[rec.group] = append(r.groups, rec.group), true
 	if r.gaps.isSuspect(rec.group) {
 		return nil
 	}
@@ -196,7 +258,8 @@ func (r *recovery) finish() {
 	for id, l := range w.groups {
 		for i := range l.refs {
 			if l.refs[i].segment == nil {
-				why := fmt.Errorf("%w: entry %d of group %d is in none of the log's segments", ErrDamaged, l.first+uint64(i), id)
+				why := fmt.Errorf("%w: %s is missing: entry %d of group %d is in none of the log's segments",
+					ErrDamaged, w.segmentPath(w.segments[0].number-1), l.first+uint64(i), id)
 				r.suspect(id, r.gaps.open(0, 0, why))
 				break
 			}

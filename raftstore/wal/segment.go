@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pushd/pushd/protocol/durable"
 	"github.com/pushd/pushd/raftstore/disk"
 )
 
@@ -74,7 +75,7 @@ func (w *Log) reclaim() {
 	synced := w.synced.Load()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for len(w.segments) > 1 {
+	for len(w.segments) > 1 && len(w.gaps.list) == 0 { // a damaged group's records may be the only ones
 		s := w.segments[0]
 		if s.live.Load() > 0 {
 			s.freeAt = 0
@@ -257,7 +258,7 @@ func (sp *segmentPool) next(number uint64) (*segment, error) {
 	if p.err != nil {
 		p = again()
 	}
-	for try := 0; try < fullDiskTries && errors.Is(p.err, syscall.ENOSPC); try++ {
+	for try := 0; try < fullDiskTries && durable.IsFull(p.err); try++ {
 		time.Sleep(roomLook)
 		p = again()
 	}
@@ -315,7 +316,7 @@ func (sp *segmentPool) make(number uint64, fill bool) (s *segment, err error) {
 // create writes a segment under a temporary name, and renames it when its header is durable. So a segment with a bad
 // header is damaged, not unfinished.
 func (sp *segmentPool) create(number uint64, fill bool) (*segment, error) {
-	s := &segment{number: number, salt: newSalt(), path: filepath.Join(sp.w.dir, segmentName(number)), size: sp.w.segmentBytes}
+	s := &segment{number: number, salt: newSalt(), path: sp.w.segmentPath(number), size: sp.w.segmentBytes}
 	tmp := filepath.Join(sp.w.dir, nextName)
 	if err := sp.open(s, tmp, fill); err != nil {
 		return nil, fmt.Errorf("prepare %s: %w", s.path, err)
