@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/internal/subscriber"
@@ -26,6 +27,20 @@ func (b *Broker) serveRecord(_ context.Context, req []byte) ([]byte, error) {
 		return nil, b.hub.Unreadable(id, err)
 	}
 	return raw, nil
+}
+
+// UnrepairedOf describes the retained events of this node's replica that are damaged and could not be repaired. It returns
+// "" if there are none.
+func UnrepairedOf(b *Broker, partition uint16) string {
+	p := b.replica(partition)
+	if p == nil {
+		return ""
+	}
+	list := p.Unrepaired()
+	if len(list) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("at least %d in partition %d, the first in topic %s (position %d of %s)", len(list), partition, list[0].Topic, list[0].Position, list[0].Path)
 }
 
 func newRepairs(b *Broker) *replica.Repairs {

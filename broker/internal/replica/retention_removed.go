@@ -104,7 +104,7 @@ func (p *Replica) checkMissing(missing []snapshotSegment, received bool) (err er
 	}
 	for _, k := range missing {
 		if k.tracked && !slices.Contains(known, k.name) {
-			return fmt.Errorf("%s is missing, though retention did not remove it: %w", filepath.Join(p.dir, k.name), segment.ErrDamaged)
+			return fmt.Errorf("%s is missing, though retention did not remove it according to %s: %w", filepath.Join(p.dir, k.name), filepath.Join(p.dir, removedFile), segment.ErrDamaged)
 		}
 	}
 	return nil

@@ -58,6 +58,7 @@ func (p *Replica) Restore(state io.Reader, dir string) error {
 	next.storedModulus = next.Shard().Modulus
 	next.becomeChild()
 	p.replaceState(next)
+	p.ownsDir = true
 	p.stateBytes.Store(int64(len(b)))
 	return nil
 }
@@ -73,7 +74,7 @@ func (p *Replica) replaceState(next *Replica) {
 	p.replicatedState, p.storedModulus = next.replicatedState, next.storedModulus
 	p.removed, p.replaced, p.tail, p.written = next.removed, next.replaced, tail{}, 0
 	p.recentLosses = topics.Losses{Since: next.lostUpTo}
-	p.aging, p.limits, p.releases = aging{}, nil, nil
+	p.aging, p.limits, p.releases, p.repairs.unrepaired = aging{}, nil, nil, nil
 	p.progress.reset()
 	p.policies.set(next.policies.logged.Load())
 	p.policies.unlogged = next.policies.unlogged

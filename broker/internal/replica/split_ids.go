@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
@@ -90,7 +89,7 @@ func (p *Replica) inheritIDs(ready *idsCopy, received string) error {
 		return nil
 	}
 	b, err := os.ReadFile(path)
-	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) { // says nothing about the file
+	if err != nil && !os.IsNotExist(err) { // says nothing about the content
 		return err
 	}
 	if n := len(b) - 4; n < 0 || crc32.Checksum(b[:n], crcTable) != binary.LittleEndian.Uint32(b[n:]) {
