@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -31,6 +32,7 @@ type network struct {
 	endpoints http.RoundTripper        // of webhooks
 	store     func(*raftstore.Options) // changes how the log is stored
 	broker    func(*broker.Options)    // changes how the partitions are stored
+	sync      func(*os.File) error     // replaces the syncs of the data directory
 
 	wall func() time.Time // nil: time.Now
 }

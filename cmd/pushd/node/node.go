@@ -32,6 +32,7 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/telemetry"
 	"github.com/pushd/pushd/edge"
 	"github.com/pushd/pushd/edge/api"
+	"github.com/pushd/pushd/protocol/durable"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -41,6 +42,7 @@ type Node struct {
 	clock *clock.Clock
 
 	dir         *datadir.Dir
+	syncs       *durable.Guard
 	log         *slog.Logger
 	gossip      *cluster.Cluster
 	control     *control.Controller
@@ -84,12 +86,13 @@ type Node struct {
 
 // Start opens the data directory and the listeners. The node is not ready yet:
 // see [Node.Ready]. Errors say what to change.
-func Start(ctx context.Context, cfg Config) (*Node, error) {
+func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := cfg.Check(); err != nil {
 		return nil, err
 	}
 	askedPartitions := cfg.Partitions
 	cfg = cfg.withDefaults()
+	defer func() { err = adviseOnOwner(err, cfg.DataDir) }()
 	dir, err := datadir.Open(cfg.DataDir)
 	if err != nil {
 		return nil, err
@@ -102,6 +105,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, dir: dir, log: log, recent: recent, fatal: make(chan error, 1), failed: make(chan struct{}), readKeys: make(chan struct{}, 1), clock: clock.New(cfg.wallClock())}
 	run, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
+	n.syncs = durable.Watch(durable.Options{Dir: dir.Path, Failed: n.syncFailed, Sync: cfg.network.sync})
 	n.warnOfOvercommittedDescriptors()
 	if err := n.openOrAbandon(ctx, run); err != nil {
 		return nil, err
@@ -119,8 +123,8 @@ func (n *Node) openOrAbandon(ctx, run context.Context) error {
 			n.close()
 		}
 	})
-	if !finished {
-		return *n.health.failure.Load()
+	if failure := n.health.failure.Load(); !finished || failure != nil && err != nil {
+		return *failure
 	}
 	return err
 }
@@ -276,6 +280,7 @@ func (n *Node) GossipAddr() string { return n.gossip.Self().GossipAddr }
 
 // fail ends the node. The first reason is the one that counts. It is logged here, because stopping may hang.
 func (n *Node) fail(err error) {
+	err = adviseOnOwner(err, n.dir.Path)
 	if !errors.Is(err, control.ErrRemoved) && n.health.failure.CompareAndSwap(nil, &err) {
 		n.log.Error("this node cannot continue and is stopping", "err", err)
 		close(n.failed)
@@ -372,6 +377,7 @@ func (n *Node) close() {
 		_ = n.peerListener.Close()
 	}
 	n.wg.Wait()
+	n.syncs.Close()
 	n.dir.Close()
 	n.health.close()
 	n.telemetry.Close()

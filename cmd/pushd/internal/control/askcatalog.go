@@ -89,8 +89,8 @@ func (l catalogLog) ask(ctx context.Context, method uint8, req []byte) ([]byte, 
 	defer cancel()
 	for began := time.Now(); ctx.Err() == nil; {
 		answer, err := n.catalogLeader.answer(ctx, method, req)
-		leader, known := n.catalogGroup.Leader()
-		asked := leadership{leader, n.catalogGroup.Term()}
+		leader, known := n.catalogGroup().Leader()
+		asked := leadership{leader, n.catalogGroup().Term()}
 		if errors.Is(err, broker.ErrNotLeader) && known && leader != n.dir.NodeID {
 			answer, err = l.call(ctx, leader, method, req)
 		}
@@ -115,7 +115,7 @@ func (l catalogLog) call(ctx context.Context, leader string, method uint8, req [
 	defer cancel()
 	watching.Go(func() {
 		for broker.Pause(ctx, askTimeout) {
-			if now, known := l.n.catalogGroup.Leader(); known && now != leader {
+			if now, known := l.n.catalogGroup().Leader(); known && now != leader {
 				cancel()
 			}
 		}

@@ -10,19 +10,19 @@ import (
 func (n *Controller) Catalog() *catalog.View { return n.catalog }
 
 // Found makes this node the only voter of a new cluster's catalog.
-func (n *Controller) Found(ctx context.Context) error { return n.catalogGroup.Found(ctx) }
+func (n *Controller) Found(ctx context.Context) error { return n.catalogGroup().Found(ctx) }
 
 // LeadsCatalog reports whether this node is the catalog's leader.
-func (n *Controller) LeadsCatalog() bool { return n.catalogGroup.IsLeader() }
+func (n *Controller) LeadsCatalog() bool { return n.catalogGroup().IsLeader() }
 
 // CatalogHasLeader reports whether this node knows a leader of the catalog.
 func (n *Controller) CatalogHasLeader() bool {
-	_, known := n.catalogGroup.Leader()
+	_, known := n.catalogGroup().Leader()
 	return known
 }
 
 // SnapshotCatalog saves the catalog, so that this node knows it after a restart even without a quorum.
-func (n *Controller) SnapshotCatalog() error { return n.catalogGroup.Snapshot() }
+func (n *Controller) SnapshotCatalog() error { return n.catalogGroup().Snapshot() }
 
 // Propose changes the catalog if this node leads it. It logs a failure; what names the change there.
 func (n *Controller) Propose(ctx context.Context, what string, command catalog.Command) {

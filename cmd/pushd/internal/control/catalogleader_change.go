@@ -30,7 +30,7 @@ func (l *catalogLeader) answer(ctx context.Context, method uint8, req []byte) ([
 
 // changeCluster carries out what an operator asks for.
 func (l *catalogLeader) changeCluster(ctx context.Context, c protocol.ClusterChange) (changed protocol.ClusterChanged, err error) {
-	if !l.group.IsLeader() || l.catalog.Confirm(ctx) != nil {
+	if !l.group().IsLeader() || l.catalog.Confirm(ctx) != nil {
 		return changed, broker.ErrNotLeader
 	}
 	if !l.beginPlacing(ctx) {

@@ -22,7 +22,7 @@ var (
 // catalogLog implements [catalog.Log] with the catalog's Raft group and calls to its leader.
 type catalogLog struct{ n *Controller }
 
-func (l catalogLog) Applied() uint64 { return l.n.catalogGroup.Applied() }
+func (l catalogLog) Applied() uint64 { return l.n.catalogGroup().Applied() }
 
 func (l catalogLog) LeaderIndex(ctx context.Context, proof catalog.Proof) (uint64, error) {
 	if proof == catalog.NoProof { // a frozen leader never responds, and the caller can ask the next one
@@ -30,7 +30,7 @@ func (l catalogLog) LeaderIndex(ctx context.Context, proof catalog.Proof) (uint6
 		ctx, cancel = context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
 	}
-	leader, known := l.n.catalogGroup.Leader()
+	leader, known := l.n.catalogGroup().Leader()
 	switch {
 	case !known:
 		return 0, protocol.NoLeader.Errorf("the catalog has no leader; 'pushctl cluster status' names the nodes to start")
@@ -39,7 +39,7 @@ func (l catalogLog) LeaderIndex(ctx context.Context, proof catalog.Proof) (uint6
 	case proof == catalog.ByHeartbeat:
 		return l.Commit(ctx, proveByHeartbeat)
 	case leader == l.n.dir.NodeID:
-		err := l.n.catalogGroup.Confirm(ctx)
+		err := l.n.catalogGroup().Confirm(ctx)
 		return l.Applied(), err
 	}
 	response, err := l.n.link.Call(ctx, leader, methodCatalogEnd, nil)
@@ -105,17 +105,17 @@ func (l catalogLog) checkPartitions(ctx context.Context, asked int) {
 // serveEntry commits an entry, or proves leadership, on the catalog's leader. It returns the applied index.
 func (l *catalogLeader) serveEntry(ctx context.Context, entry []byte) ([]byte, error) {
 	var unproven error
-	switch term := l.group.Term(); {
+	switch term := l.group().Term(); {
 	case l.provenTerm.Load() != term && (bytes.Equal(entry, proveByCommit) || bytes.Equal(entry, proveByHeartbeat)):
 		// The applied index may be that of a snapshot which ends at a barrier. Other nodes only reach the index of a command.
 		if unproven = l.commit(ctx, entry); unproven == nil {
 			l.provenTerm.Store(term)
 		}
 	case bytes.Equal(entry, proveByCommit):
-		unproven = l.group.Barrier(ctx)
+		unproven = l.group().Barrier(ctx)
 	case bytes.Equal(entry, proveByHeartbeat):
 		// Not VerifyLeader: its calls pile up while the leader stores a barrier on a slow disk, and then block the heartbeats.
-		unproven = l.group.Confirm(ctx)
+		unproven = l.group().Confirm(ctx)
 	default:
 		if err := catalog.CheckEntry(entry); err != nil {
 			return nil, protocol.BadRequest.Errorf("node %s cannot read this catalog change: %v", l.cfg.NodeName, err)
@@ -127,5 +127,5 @@ func (l *catalogLeader) serveEntry(ctx context.Context, entry []byte) ([]byte, e
 	if unproven != nil {
 		return nil, fmt.Errorf("%w: %v", broker.ErrNotLeader, unproven)
 	}
-	return binary.LittleEndian.AppendUint64(nil, l.group.Applied()), nil
+	return binary.LittleEndian.AppendUint64(nil, l.group().Applied()), nil
 }

@@ -25,7 +25,7 @@ func (l catalogLog) keepPlacement(ctx context.Context) {
 			continue
 		}
 		// After a rollback, an older release would remove events by the snapshot's policies.
-		if l.n.catalog.CaughtUp() && l.n.Supports(internode.VersionedCatalog) && l.n.catalogGroup.Snapshot() == nil {
+		if l.n.catalog.CaughtUp() && l.n.Supports(internode.VersionedCatalog) && l.n.catalogGroup().Snapshot() == nil {
 			saved = current
 		}
 	}

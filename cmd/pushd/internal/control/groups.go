@@ -94,7 +94,7 @@ func (g *groups) stale() (list []uint16) {
 
 // allGroups returns the catalog's group and those of the open partitions.
 func (n *Controller) allGroups() []*raftstore.Group {
-	groups := []*raftstore.Group{n.catalogGroup}
+	groups := []*raftstore.Group{n.catalogGroup()}
 	for _, r := range n.groups.all() {
 		groups = append(groups, r.Group)
 	}

@@ -29,7 +29,7 @@ type Stats struct {
 }
 
 // StoreStats returns the metrics of the Raft store.
-func (n *Controller) StoreStats() raftstore.Stats { return n.store.Stats() }
+func (n *Controller) StoreStats() raftstore.Stats { return n.store().Stats() }
 
 // Stats counts without asking other nodes.
 func (n *Controller) Stats() Stats {
@@ -42,7 +42,7 @@ func (n *Controller) Stats() Stats {
 		}
 	}
 	s.MissingEvents = int64(n.groups.missingEvents())
-	if isReported(n.store.Stall()) {
+	if isReported(n.store().Stall()) {
 		s.DiskStalled = 1
 	}
 	noteCapacity(&s, n)
@@ -50,7 +50,7 @@ func (n *Controller) Stats() Stats {
 	for _, r := range n.groups.all() {
 		if !r.current.Load() {
 			s.CatchingUp++
-			if n.store.Rebuilt(r.ID()) != nil {
+			if n.store().Rebuilt(r.ID()) != nil {
 				s.Refilling++
 			}
 		}
@@ -92,7 +92,7 @@ func noteAvailability(s *Stats, n *Controller) {
 			s.Leaderless++
 		}
 	}
-	if !isLed(n.catalogGroup) {
+	if !isLed(n.catalogGroup()) {
 		s.CatalogLeaderless = 1
 	}
 	s.Unreachable = map[string]uint64{}

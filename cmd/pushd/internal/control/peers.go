@@ -41,7 +41,7 @@ func (n *Controller) Handlers() map[uint8]peer.Handler {
 		methodRepair:  n.repairer.serve,
 		methodRemoved: func(context.Context, string, []byte) ([]byte, error) { return nil, n.removed() },
 		methodSilence: func(_ context.Context, _ string, req []byte) ([]byte, error) {
-			silent, known := n.store.Silence(string(req))
+			silent, known := n.store().Silence(string(req))
 			return json.Marshal(silence{silent, known})
 		},
 		methodDraining: func(_ context.Context, from string, req []byte) ([]byte, error) {
@@ -55,10 +55,10 @@ func (n *Controller) Handlers() map[uint8]peer.Handler {
 			return nil, nil
 		},
 		methodCatalogEnd: func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
-			if err := n.catalogGroup.Confirm(ctx); err != nil {
+			if err := n.catalogGroup().Confirm(ctx); err != nil {
 				return nil, err
 			}
-			return binary.LittleEndian.AppendUint64(nil, n.catalogGroup.Applied()), nil
+			return binary.LittleEndian.AppendUint64(nil, n.catalogGroup().Applied()), nil
 		},
 		methodCatalog: func(ctx context.Context, _ string, req []byte) ([]byte, error) {
 			return n.catalogLeader.answer(ctx, methodCatalog, req)

@@ -18,10 +18,10 @@ type Probe struct{ n *Controller }
 func (n *Controller) Probe() Probe { return Probe{n} }
 
 // Store returns the Raft store.
-func (p Probe) Store() *raftstore.Store { return p.n.store }
+func (p Probe) Store() *raftstore.Store { return p.n.store() }
 
 // CatalogGroup returns the catalog's Raft group.
-func (p Probe) CatalogGroup() *raftstore.Group { return p.n.catalogGroup }
+func (p Probe) CatalogGroup() *raftstore.Group { return p.n.catalogGroup() }
 
 // Replica returns an open partition.
 func (p Probe) Replica(partition uint16) (*replica, bool) { return p.n.groups.get(partition) }

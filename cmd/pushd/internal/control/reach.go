@@ -96,10 +96,10 @@ func (r *reach) probeRound(ctx context.Context, round int) {
 // silentLearners returns the nodes that ignore the catalog's heartbeats, if this node sends them. Among many edge nodes,
 // that finds a closed port long before its turn.
 func (n *Controller) silentLearners() map[string]bool {
-	if !n.catalogGroup.IsLeader() {
+	if !n.catalogGroup().IsLeader() {
 		return nil
 	}
-	silent, progress := map[string]bool{}, n.catalogGroup.Progress()
+	silent, progress := map[string]bool{}, n.catalogGroup().Progress()
 	for id := range n.catalog.Current().Nodes {
 		silent[id] = time.Since(progress[id].At) >= caughtUpWithin
 	}

@@ -60,7 +60,7 @@ func (n *Controller) deposeUncallable(ctx context.Context, others []cluster.Node
 	}
 	for _, leader := range others {
 		cannotCall := func(id string) bool { return n.reach.blocked(id, leader.ID) }
-		if cannotCall(self) && most(cannotCall) && n.store.ChallengeLeader(leader.ID) {
+		if cannotCall(self) && most(cannotCall) && n.store().ChallengeLeader(leader.ID) {
 			n.log.Warn("most nodes cannot call a leader; failing over", "node", leader.Name)
 		}
 	}

@@ -54,11 +54,11 @@ func (n *Controller) awaitsReplicas() bool {
 // cutOff returns an error if the node reaches no partition, or no leader reaches it. An election is given time. So is
 // gossip while the catalog's leader is heard: a node that returns from a cut briefly tells everyone that the others are dead.
 func (n *Controller) cutOff() error {
-	_, led := n.catalogGroup.Leader()
+	_, led := n.catalogGroup().Leader()
 	if !led && n.HasClosedPort(n.dir.NodeID) {
 		return errClosedPort
 	}
-	hung := n.store.Stall().Sync > failingSync // a replica that waits for its disk never forgets its leader
+	hung := n.store().Stall().Sync > failingSync // a replica that waits for its disk never forgets its leader
 	remote, electing := false, false
 	for p, replicas := range n.catalog.Current().Partitions {
 		if r, open := n.groups.get(uint16(p)); !open {
@@ -85,7 +85,7 @@ func (n *Controller) cutOff() error {
 // a new leader only after they have stored their entries, their term and their vote.
 func (n *Controller) electionWait() time.Duration {
 	const syncs = 8
-	return health.ElectionWait + syncs*min(n.store.Stall().Sync, failingSync) // a sync that hangs grows without end
+	return health.ElectionWait + syncs*min(n.store().Stall().Sync, failingSync) // a sync that hangs grows without end
 }
 
 // Ready returns nil if the catalog and the partitions can serve any client, and otherwise all that is missing, joined.
@@ -98,6 +98,9 @@ func (n *Controller) Ready() error {
 
 // missing returns what keeps a member of a cluster from serving any client.
 func (n *Controller) missing() (list []error) {
+	if n.opener.isWaiting() {
+		return []error{errors.New("this node's data is damaged, and it waits for other nodes to lead its groups; its log names the file")}
+	}
 	if err := n.time.missing(); err != nil {
 		list = append(list, err)
 	}

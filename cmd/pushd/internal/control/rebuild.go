@@ -10,14 +10,15 @@ import (
 	"github.com/pushd/pushd/raftstore"
 )
 
-// mayRebuild decides about replicas with damaged data. If other nodes have
-// them, they start empty and are filled by their leaders. The only replica is
-// never deleted automatically.
+// undoAdvice is for damage that may be a mistake. It is safe for the only copy of the data.
+const undoAdvice = "If files were moved, put them back. If the directory was copied over an older copy, remove the files that the source lacks"
+
+// mayRebuild stops a node whose damaged replicas no other node can have. Any other node leaves them to its [rebuilder].
 func (n *Controller) mayRebuild(damage error) error {
 	if !n.hasPeers() {
 		return fmt.Errorf("%w\nThis is the cluster's only node, so there is no replica to rebuild from, and it will not start with damaged data. "+
-			"Nothing was changed in %s. Restore a backup of that directory; or, if its events may be lost, move it away and start a new cluster",
-			damage, n.dir.Path)
+			"Nothing was changed in %s. %s. Otherwise keep that directory, and restore a backup on a node with another one",
+			damage, n.dir.Path, undoAdvice)
 	}
 	// The groups exist elsewhere, so this node must never start them from
 	// nothing.
@@ -40,24 +41,28 @@ func (n *Controller) hasPeers() bool {
 	return len(known) > 0 || n.cfg.Joins
 }
 
-// resetRotten drops replicas that were found damaged while they ran.
-// followCatalog opens them again, empty. The catalog's own replica restarts
-// with the node.
+// resetRotten drops replicas that were found damaged while they ran, once another node leads their group.
+// followCatalog opens them again, empty. The catalog's own replica restarts with the node, which finds the damage again.
 func (n *Controller) resetRotten() {
-	if err := n.catalogGroup.Quarantined(); err != nil {
-		n.host.Fail(fmt.Errorf("the catalog's replica on this node is damaged: %w\nStart the node again: it will get the catalog from the other nodes", errors.Join(err, n.store.Reset(n.catalogGroup))))
+	if err := n.catalogGroup().Quarantined(); err != nil {
+		n.host.Fail(fmt.Errorf("the catalog's replica on this node is damaged: %w\nStart the node again: it will get the catalog from the other nodes", err))
 		return
 	}
 	for p, r := range n.groups.all() {
-		if r.Quarantined() == nil {
+		if r.Quarantined() == nil || n.rebuilder.waits(r.ID()) {
 			continue
 		}
-		if err := n.store.Reset(r.Group); err != nil {
+		r.current.Store(false)
+		reset := n.store().Reset(r.Group)
+		err := n.rebuilder.note(r.ID(), reset)
+		if err != nil {
 			n.host.Fail(err) // the events stay: they may be the only ones
 			return
 		}
-		n.broker.ClosePartition(p)
-		n.groups.delete(p)
+		if reset == nil {
+			n.broker.ClosePartition(p)
+			n.groups.delete(p)
+		}
 	}
 }
 
@@ -80,4 +85,14 @@ func (m partitionMachine) Restore(state io.Reader, dir string) error {
 		return fmt.Errorf("%w: %w", raftstore.ErrDamaged, err)
 	}
 	return err
+}
+
+// unrepairedProblems describes the damaged events that this node could not get from any replica, for the status.
+func (n *Controller) unrepairedProblems() (list []string) {
+	for _, p := range n.groups.ids() {
+		if text := broker.UnrepairedOf(n.broker, p); text != "" {
+			list = append(list, fmt.Sprintf("node %s has damaged events that no replica could repair, %s; start any node that is down, or restore or delete the topic", n.cfg.NodeName, text))
+		}
+	}
+	return list
 }

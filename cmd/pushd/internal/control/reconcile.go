@@ -29,8 +29,8 @@ func (n *Controller) reconcile(ctx context.Context) {
 		notify(n.splitter.wake)
 		if !n.stopping.Load() { // then it only gives away what it leads
 			n.catalogLeader.pass(ctx)
-			if n.catalogGroup.IsLeader() { // after the pass, which brings a new leader's catalog up to date
-				n.yield(ctx, n.catalogGroup, n.catalogLeader.stayingVoters())
+			if n.catalogGroup().IsLeader() { // after the pass, which brings a new leader's catalog up to date
+				n.yield(ctx, n.catalogGroup(), n.catalogLeader.stayingVoters())
 			}
 			n.leadPartitions(ctx)
 		}
@@ -44,8 +44,9 @@ func (n *Controller) reconcile(ctx context.Context) {
 		case <-ctx.Done():
 		case <-gossip:
 		case <-n.reach.complaints:
+		case <-n.rebuilder.cleared:
 		case <-n.catalogState.Changes():
-		case <-n.catalogGroup.Changes():
+		case <-n.catalogGroup().Changes():
 		case <-tick.C:
 		}
 	}
@@ -83,7 +84,7 @@ func (n *Controller) noteFounded(partitions int) {
 func (n *Controller) catchUp(ctx context.Context) (lacking bool) {
 	since := map[uint16]time.Time{}
 	for p, r := range n.groups.all() {
-		if r.current.Load() || n.stalls.lagsBehind(r.Group) {
+		if r.current.Load() || r.Quarantined() != nil || n.stalls.lagsBehind(r.Group) {
 			continue
 		}
 		lacking = true

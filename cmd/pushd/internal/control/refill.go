@@ -12,7 +12,6 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cluster/peer"
-	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -84,7 +83,7 @@ func (f *refiller) empty(ctx context.Context, r *replica, short raftstore.Shorta
 
 // diskUse returns the size of a replica's segments, snapshot and unfinished transfer.
 func (f *refiller) diskUse(p uint16) int64 {
-	return bytesUnder(f.n.segmentDir(p)) + bytesUnder(f.n.dir.File(fmt.Sprintf("raft/g%05d", datadir.GroupOf(p))))
+	return bytesUnder(f.n.segmentDir(p)) + bytesUnder(f.n.groupDir(p))
 }
 
 // keep records why a replica was not emptied, and logs the first reason.
@@ -133,7 +132,11 @@ func (f *refiller) problems() (list []string) {
 			}
 			list = append(list, text)
 		} else if emptied[p] && !r.Current() {
-			list = append(list, fmt.Sprintf("node %s has emptied its replica of partition %d to make room, and is copying it again; keep the other nodes running", f.n.cfg.NodeName, p))
+			next := "is copying it again; keep the other nodes running"
+			if _, led := r.Leader(); !led {
+				next = "needs a leader to copy it again; start the other nodes"
+			}
+			list = append(list, fmt.Sprintf("node %s has emptied its replica of partition %d to make room, and %s", f.n.cfg.NodeName, p, next))
 		}
 	}
 	return list

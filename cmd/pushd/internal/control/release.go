@@ -49,7 +49,9 @@ func (r *replica) removeToEmpty(ctx context.Context, node string) error {
 
 // dropStrays drops replicas that belong to other nodes now, until ctx ends.
 func (n *Controller) dropStrays(ctx context.Context) {
+	leftovers := n.findLeftovers()
 	for broker.Pause(ctx, reconcilePeriod) {
+		leftovers = slices.DeleteFunc(leftovers, func(p uint16) bool { return n.settleLeftover(ctx, p) })
 		for _, p := range n.strays(ctx, time.Now()) {
 			if !n.confirmCatalog(ctx) || slices.Contains(n.catalog.Current().Partitions[p], n.dir.NodeID) {
 				continue
@@ -103,11 +105,18 @@ func redirectSubscribers(ctx context.Context, n *Controller, p uint16) {
 // node.
 func (n *Controller) released(ctx context.Context, p uint16) bool {
 	for _, id := range n.catalog.Current().Partitions[p] {
-		if _, err := n.peers.Call(ctx, askTimeout, id, methodRelease, []byte{byte(p), byte(p >> 8)}); err == nil {
+		err := n.askRelease(ctx, askTimeout, id, p)
+		if err == nil {
 			return true
 		}
 	}
 	return false
+}
+
+// askRelease asks one node. Only a leader that its quorum has just confirmed returns nil, or a conflict.
+func (n *Controller) askRelease(ctx context.Context, limit time.Duration, node string, p uint16) error {
+	_, err := n.peers.Call(ctx, limit, node, methodRelease, binary.LittleEndian.AppendUint16(nil, p))
+	return err
 }
 
 // release answers such a request. That of a [refiller] also has its room, which releases up to 0.12.0 reject.
@@ -137,8 +146,9 @@ func (n *Controller) release(ctx context.Context, from string, req []byte) error
 // dropPartition deletes this node's replica. It counts as open until it is
 // gone, so that it is not opened again meanwhile.
 func (n *Controller) dropPartition(p uint16) {
-	err := n.store.DropGroup(datadir.GroupOf(p))
+	err := n.store().DropGroup(datadir.GroupOf(p))
 	n.broker.ClosePartition(p)
+	n.rebuilder.forget(datadir.GroupOf(p))
 	n.groups.delete(p)
 	if err != nil {
 		n.log.Error("a dropped replica could not be removed from the disk", "partition", p, "err", err)

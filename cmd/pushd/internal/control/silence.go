@@ -32,8 +32,8 @@ func (n *Controller) watchSilence(ctx context.Context) {
 	for pause := silentFor; broker.Pause(ctx, pause); {
 		pause = silentFor
 		for _, peer := range n.gossip.Nodes() {
-			silent, known := n.store.Silence(peer.ID)
-			if !known || !n.store.Leads(peer.ID) {
+			silent, known := n.store().Silence(peer.ID)
+			if !known || !n.store().Leads(peer.ID) {
 				continue
 			}
 			pause = min(pause, max(silentFor-silent, silenceLook))
@@ -44,7 +44,7 @@ func (n *Controller) watchSilence(ctx context.Context) {
 			if n.lost(ctx, peer.ID) {
 				replaced[peer.ID] = time.Now()
 				n.log.Warn("leader is unresponsive; failing over", "node", peer.Name, "silent", silent.Round(time.Millisecond).String())
-				n.store.ReplaceLeader(peer.ID)
+				n.store().ReplaceLeader(peer.ID)
 				n.peers.Ask(ctx, callFor, n.gossip.Nodes(), methodSucceed, []byte(peer.ID))
 			}
 		}
@@ -63,7 +63,7 @@ func (n *Controller) lost(ctx context.Context, id string) bool {
 		_ = conn.Close()
 		return false
 	}
-	silent, _ := n.store.Silence(id)
+	silent, _ := n.store().Silence(id)
 	return !<-answers && silent >= silentFor
 }
 
@@ -96,7 +96,7 @@ func (n *Controller) othersHear(ctx context.Context, id string) bool {
 // succeed is called by a node that has found a leader lost. Then all replicas
 // stand for election in their order.
 func (n *Controller) succeed(id string) {
-	if silent, known := n.store.Silence(id); known && silent >= heardLately {
-		n.store.ReplaceLeader(id)
+	if silent, known := n.store().Silence(id); known && silent >= heardLately {
+		n.store().ReplaceLeader(id)
 	}
 }

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -46,7 +47,7 @@ func (s *seeder) serve(ctx context.Context, _ string, req []byte) ([]byte, error
 	if !ok {
 		return nil, protocol.NoLeader.Errorf("partition %d has no replica here", order.Parent)
 	}
-	if err := s.n.store.Writable(); err != nil {
+	if err := s.n.store().Writable(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
@@ -69,7 +70,7 @@ func (s *seeder) seed(ctx context.Context, parent broker.Splitter, order seedOrd
 	if _, exists := s.n.catalog.Current().SplitOf(order.Split.Child); exists {
 		return protocol.Conflict.Errorf("partition %d already exists", order.Split.Child)
 	}
-	err = raftstore.SeedsOf(s.n.store).Put(datadir.GroupOf(order.Split.Child), order.Split.Attempt, order.Voters, partitionSnapshot{snapshot})
+	err = raftstore.SeedsOf(s.n.store()).Put(datadir.GroupOf(order.Split.Child), order.Split.Attempt, order.Voters, partitionSnapshot{snapshot})
 	if err == nil {
 		s.last, s.seededAt = order.Split, time.Now()
 	}
@@ -102,13 +103,21 @@ func (s *seeder) openAssigned(current *catalog.Catalog) {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
 	n := s.n
-	stored := n.store.Groups()
+	stored := n.store().Groups()
 	for id, replicas := range current.Partitions {
 		p := uint16(id)
 		if _, open := n.groups.get(p); open || !slices.Contains(replicas, n.dir.NodeID) && !slices.Contains(stored, datadir.GroupOf(p)) {
 			continue
 		}
-		if err := s.open(current, p); err != nil {
+		if n.rebuilder.waits(datadir.GroupOf(p)) {
+			continue
+		}
+		err := s.open(current, p)
+		err = n.rebuilder.note(datadir.GroupOf(p), err)
+		if errors.Is(err, raftstore.ErrClosed) { // the node is stopping for another reason
+			return
+		}
+		if err != nil {
 			n.host.Fail(err)
 			return
 		}
@@ -124,20 +133,20 @@ func (s *seeder) open(current *catalog.Catalog, p uint16) error {
 	if n.bootstraps() && !isChild {
 		bootstrap = []string{n.dir.NodeID}
 	}
-	if seeded := raftstore.SeedsOf(n.store).Attempt(group); seeded != 0 && seeded != split.Attempt { // left by a canceled attempt
-		if err := n.store.DropGroup(group); err != nil {
+	if seeded := raftstore.SeedsOf(n.store()).Attempt(group); seeded != 0 && seeded != split.Attempt { // left by a canceled attempt
+		if err := n.store().DropGroup(group); err != nil {
 			return err
 		}
 	}
 	dir := n.segmentDir(p)
-	g, err := n.store.OpenGroup(group, partitionMachine{n.broker.Partition(p), dir, bytesUnder(dir)}, bootstrap)
+	g, err := n.store().OpenGroup(group, partitionMachine{n.broker.Partition(p), dir, bytesUnder(dir)}, bootstrap)
 	if err != nil {
 		return err
 	}
-	r := &replica{Group: g, partition: p, store: n.store, disks: n.disks, self: n.dir.NodeID, doubted: time.Now()}
+	r := &replica{Group: g, partition: p, store: n.store(), disks: n.disks, self: n.dir.NodeID, doubted: time.Now()}
 	if isChild && split == s.last {
 		s.last = catalog.Split{}
-		r.current.Store(time.Since(s.seededAt) < freshSeed && raftstore.SeedsOf(n.store).Attempt(group) != 0)
+		r.current.Store(time.Since(s.seededAt) < freshSeed && raftstore.SeedsOf(n.store()).Attempt(group) != 0)
 		if s.firstLeader(current.Partitions[p]) == r.self {
 			raftstore.ElectFirst(g)
 		}

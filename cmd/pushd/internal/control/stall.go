@@ -80,12 +80,12 @@ func (w *stallWatch) run(ctx context.Context) {
 	n, reported := w.n, false
 	var verdict stallVerdict
 	for broker.Pause(ctx, stallLook-time.Duration(time.Now().UnixNano())%stallLook) {
-		if n.store.Stall().For > 0 || n.readiness.leaderless.Load() != nil {
+		if n.store().Stall().For > 0 || n.readiness.leaderless.Load() != nil {
 			w.peers.Store(new(w.askPeers(ctx)))
 		} else {
 			w.peers.Store(nil)
 		}
-		own := n.store.Stall()
+		own := n.store().Stall()
 		if own.Slow() {
 			w.keepIrreplaceable(own)
 		}
@@ -106,7 +106,7 @@ func (w *stallWatch) compare(own wal.Stall) diskComparison {
 	if !own.Slow() && !isReported(own) {
 		return diskComparison{}
 	}
-	g := w.n.catalogGroup
+	g := w.n.catalogGroup()
 	return diskComparison{
 		reported:    isReported(own),
 		outpaced:    own.Sync > failingSync && w.hasFasterQuorum(g, own),
@@ -138,7 +138,7 @@ func (w *stallWatch) keepIrreplaceable(own wal.Stall) {
 // of returns what is known of a node's disk.
 func (w *stallWatch) of(id string) wal.Stall {
 	if id == w.n.dir.NodeID {
-		return w.n.store.Stall()
+		return w.n.store().Stall()
 	}
 	if peers := w.peers.Load(); peers != nil {
 		return (*peers)[id]
@@ -158,20 +158,20 @@ func (w *stallWatch) hasFasterQuorum(g *raftstore.Group, own wal.Stall) bool {
 
 // lagsBehind reports whether the disk keeps this node's replica of a group behind a quorum of others.
 func (w *stallWatch) lagsBehind(g *raftstore.Group) bool {
-	own := w.n.store.Stall()
+	own := w.n.store().Stall()
 	follows := !g.IsLeader() || failsRequests(own) // on a hung disk, a replica cannot even learn that it was replaced
 	return isReported(own) && own.Slow() && follows && w.hasFasterQuorum(g, own)
 }
 
 // blocksElections reports whether a quorum is up, but cannot do without a slow disk.
 func (w *stallWatch) blocksElections() bool {
-	g := w.n.catalogGroup
+	g := w.n.catalogGroup()
 	return w.hasQuorum(g, func(wal.Stall) bool { return true }) && !w.hasQuorum(g, func(s wal.Stall) bool { return !s.Slow() })
 }
 
 // leaveStalledDisk hands a group to a replica with a much faster disk. It returns false if this disk keeps up, or none does.
 func (n *Controller) leaveStalledDisk(ctx context.Context, g *raftstore.Group, successors []string) bool {
-	own := n.store.Stall()
+	own := n.store().Stall()
 	if own.For < stallHandOver || !own.Slow() || own.Sync > failingSync && !n.stalls.hasFasterQuorum(g, own) {
 		return false // in the last case, the successor would need a vote that may never be stored
 	}

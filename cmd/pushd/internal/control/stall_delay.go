@@ -10,12 +10,12 @@ const (
 )
 
 // DiskDelay returns the time that this node's disk adds to an election. Lists and changes wait for so much longer.
-func (n *Controller) DiskDelay() time.Duration { return diskDelay(n.store.Stall().Sync) }
+func (n *Controller) DiskDelay() time.Duration { return diskDelay(n.store().Stall().Sync) }
 
 // ChangePatience limits a change that a client asks this node for. It leaves time for a second attempt, because replacing a
 // leader whose disk stalls can outlast the first. If this node's own disk fails requests, the client had better use another.
 func (n *Controller) ChangePatience() time.Duration {
-	sync := n.store.Stall().Sync
+	sync := n.store().Stall().Sync
 	if sync > failingSync {
 		return ChangeTimeout
 	}

@@ -46,7 +46,7 @@ func (n *Controller) Now() (time.Time, error) {
 // A node without replicas, such as an edge node, goes by the catalog's leader.
 func (n *Controller) hasLeader() bool {
 	if len(n.groups.ids()) == 0 {
-		_, led := n.catalogGroup.Leader()
+		_, led := n.catalogGroup().Leader()
 		return led
 	}
 	for _, r := range n.groups.all() {
@@ -165,7 +165,7 @@ func (k *timekeeper) weigh(readings []clock.Reading, waited time.Duration) clock
 // storageNodes returns how many the cluster has, or 0 if this node is not a member yet. After a restart the catalog can be
 // stale or empty, so the voters of its group and the nodes in gossip count, too.
 func (k *timekeeper) storageNodes() int {
-	ids := votesOf(k.n.catalogGroup)
+	ids := votesOf(k.n.catalogGroup())
 	if len(ids) == 0 {
 		return 0
 	}
