@@ -141,6 +141,7 @@ func play(t *testing.T, seed uint64, dir string, all *figures) {
 		splits.wantEverythingRead()
 		all.split.Add(int64(min(splits.struck, 1)))
 	}
+	s.wantOwners()
 	all.histories.Add(1)
 	all.acked.Add(int64(s.ledger.Count()))
 }
