@@ -27,7 +27,8 @@ func wantRequestsAccepted(t *testing.T, program string, of ...string) {
 	p, r := harness.NewNode(t, "n1", harness.OpenFlags...), harness.NewReceiver(t, nil)
 	p.Program = program
 	p.Serve()
-	names := strings.NewReplacer("{url}", r.Server.URL, "{webhook}", p.Register(r, `"topics":["unused"]`).ID)
+	epoch := fmt.Sprint(p.Store("erasable", "secret").Epoch)
+	names := strings.NewReplacer("{epoch}", epoch, "{url}", r.Server.URL, "{webhook}", p.Register(r, `"topics":["unused"]`).ID)
 	text := names.Replace(harness.FileText(t, requestsFile))
 	for _, release := range of {
 		_, rest, found := strings.Cut(text, "\n## "+release+"\n")

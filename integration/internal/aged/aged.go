@@ -21,7 +21,7 @@ import (
 // policy, a deleted topic, and webhooks with a backlog and pending retries. It is built through the HTTP API with
 // default settings, so the program of any release can be aged. Releases that have them add senders, topic ends,
 // revocations, webhook owners, a split, consumers with jobs in every state, held backlogs, devices, pending events,
-// publishes without ids and an attempt log.
+// publishes without ids, an attempt log and erased events.
 
 // aged records what an aged cluster must still hold.
 type History struct {
@@ -147,6 +147,9 @@ func (a *History) storeFeatures(nodes []*harness.Process, release, stage string)
 	}
 	if isLater(release, LastWithoutNumberedBatches) {
 		a.storeUnnamed(nodes, stage)
+	}
+	if isLater(release, LastWithoutErasures) {
+		a.storeErasure(p, stage)
 	}
 }
 
