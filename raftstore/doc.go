@@ -10,6 +10,7 @@
 //   - Data is checked against a CRC when it is read from disk. Damaged data is never applied, served or counted in a
 //     vote. The replicas that it may belong to are rebuilt: they start empty under another Raft id, and their leaders
 //     send them the data ([Options].Rebuild, [Group.Quarantine]). If there is no other node, they refuse to open.
+//     Until [Options].Replaceable agrees, their files and their records in the log stay as they are.
 //   - A write or sync that fails stops the store for good: Options.Fatal is called once and nothing more is
 //     acknowledged. The sync is not tried again, since the kernel may have dropped the dirty pages by then.
 //   - An invalid frame at the end of the log is normal after a crash, and is cut off. If valid frames follow, it is
