@@ -90,5 +90,8 @@ func (s *SplitSurvey) Restore(state io.Reader) error { return s.survey.Restore(s
 // Apply reads a log entry.
 func (s *SplitSurvey) Apply(index uint64, entry []byte) { s.survey.Apply(index, entry) }
 
+// CheckFiles returns [segment.ErrDamaged] if a partition's directory lacks what the restored state needs. It changes nothing.
+func (s *SplitSurvey) CheckFiles(dir string) error { return s.survey.CheckFiles(dir) }
+
 // Splits returns the splits found, oldest first.
 func (s *SplitSurvey) Splits() []catalog.Split { return s.survey.Splits() }

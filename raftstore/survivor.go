@@ -74,6 +74,9 @@ type Replayer interface {
 	Restore(state io.Reader, dir string) error
 }
 
+// attachmentChecker is a [Replayer] that can tell whether the attachments of the restored state are damaged.
+type attachmentChecker interface{ CheckAttachments() error }
+
 // Survey replays a group that is not open, its newest snapshot first. Restore gets no attachments: its dir is "". If
 // the store has nothing of the group, the Survey is zero.
 func (s *Store) Survey(id uint16, into Replayer) (Survey, error) {
@@ -112,7 +115,16 @@ func (s *Store) restoreInto(id uint16, m *manifest, into Replayer) error {
 		return err
 	}
 	defer f.Close()
-	return into.Restore(f, "")
+	err = into.Restore(f, "")
+	checker, checks := into.(attachmentChecker)
+	if err != nil || !checks {
+		return err
+	}
+	arriving, err := disk.Exists(s.opts.FS, s.groupPath(id), m.ID+receivedSuffix)
+	if err != nil || arriving { // the next start moves them into place
+		return err
+	}
+	return checker.CheckAttachments()
 }
 
 // Recover makes this node's replica the only voter of a group that is not open. The replica keeps all its entries,
@@ -176,7 +188,7 @@ func (s *Store) loadClosed(id uint16) (raftLog, *manifest, error) {
 		return raftLog{}, nil, fmt.Errorf("group %d: %w", id, ErrGroupOpen)
 	}
 	// With OpenForSurvey, damage is still there, and so are groups that a crash kept from being dropped.
-	if why := s.wal.Lost(id); why != nil {
+	if why := s.lost(id); why != nil {
 		return raftLog{}, nil, fmt.Errorf("group %d: %w", id, why)
 	}
 	dropped, err := disk.Exists(s.opts.FS, s.dir, droppedPrefix+groupDir(id))

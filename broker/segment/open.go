@@ -22,11 +22,7 @@ func (v Verified) Open(path string, size int64, slotOf func(topic string) uint32
 		return nil, err
 	}
 	s := &Segment{Path: path, File: file, Size: size}
-	if info, failed := file.Stat(); failed != nil || info.Size() < size {
-		err = errors.Join(fmt.Errorf("it has less than %d bytes: %w", size, ErrDamaged), failed)
-	} else if err = s.openIndex(v); err != nil {
-		err = s.scan(slotOf)
-	}
+	err = s.load(v, slotOf)
 	if err == nil {
 		// The rest was written after the snapshot. The log has it.
 		err = file.Truncate(size)
@@ -35,6 +31,34 @@ func (v Verified) Open(path string, size int64, slotOf func(topic string) uint32
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), file.Close())
 	}
 	return s, nil
+}
+
+// Check returns the error that [Open] would, and changes nothing.
+func Check(path string, size int64) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	s := &Segment{Path: path, File: file, Size: size}
+	err = s.load(nil, func(string) uint32 { return 0 })
+	if err != nil {
+		return errors.Join(fmt.Errorf("%s: %w", path, err), file.Close())
+	}
+	s.Close()
+	return nil
+}
+
+// load reads the index, or else the segment.
+func (s *Segment) load(v Verified, slotOf func(topic string) uint32) error {
+	info, err := s.File.Stat()
+	if err != nil || info.Size() < s.Size {
+		return errors.Join(fmt.Errorf("it has less than %d bytes: %w", s.Size, ErrDamaged), err)
+	}
+	err = s.openIndex(v)
+	if err != nil {
+		return s.scan(slotOf)
+	}
+	return nil
 }
 
 // openIndex reads the index file.

@@ -1,11 +1,15 @@
 package replica
 
 import (
+	"errors"
 	"io"
+	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -83,7 +87,10 @@ func readLineage(r *wire.BinaryReader) *lineage {
 }
 
 // SplitSurvey finds the committed splits of a stopped replica, from its snapshot and log. The zero value is ready.
-type SplitSurvey struct{ lineage lineage }
+type SplitSurvey struct {
+	lineage  lineage
+	segments []snapshotSegment
+}
 
 // Restore reads a snapshot's state.
 func (s *SplitSurvey) Restore(state io.Reader) error {
@@ -92,9 +99,23 @@ func (s *SplitSurvey) Restore(state io.Reader) error {
 		return err
 	}
 	p := New(Options{Catalog: func() *catalog.Catalog { return &catalog.Catalog{} }})
-	_, err = p.decodeState(b)
+	s.segments, err = p.decodeState(b)
 	s.lineage = *p.lineage.Load()
 	return err
+}
+
+// CheckFiles returns the damage that [Replica.Restore] would find among the segments in a directory. It changes nothing.
+func (s *SplitSurvey) CheckFiles(dir string) error {
+	var missing []snapshotSegment
+	for _, k := range s.segments {
+		err := segment.Check(filepath.Join(dir, k.name), k.size)
+		if errors.Is(err, fs.ErrNotExist) {
+			missing = append(missing, k)
+		} else if err != nil {
+			return err
+		}
+	}
+	return (&Replica{dir: dir}).checkMissing(missing, false)
 }
 
 // Apply reads a log entry.

@@ -128,7 +128,7 @@ func (s *stopped) inspect() (Inspection, error) {
 	}
 	in.Splits = slices.Clone(c.Splits)
 	for p := range s.storedPartitions(len(c.Partitions)) {
-		var last partitionSurvey
+		last := partitionSurvey{dir: s.dir.File(fmt.Sprintf("part/p%04d", p))}
 		survey, err := s.store.Survey(datadir.GroupOf(uint16(p)), &last)
 		h := held(survey, int64(last.newest))
 		h.Seeded, in.Splits = raftstore.SeedsOf(s.store).Attempt(datadir.GroupOf(uint16(p))), append(in.Splits, last.splits.Splits()...)

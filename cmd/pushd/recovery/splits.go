@@ -3,11 +3,13 @@ package recovery
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/segment"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/raftstore"
 )
@@ -19,6 +21,16 @@ import (
 type partitionSurvey struct {
 	newest newest
 	splits broker.SplitSurvey
+	dir    string // of the segments
+}
+
+// CheckAttachments keeps a replica that the node cannot open from being preferred to a sound one.
+func (s *partitionSurvey) CheckAttachments() error {
+	err := s.splits.CheckFiles(s.dir)
+	if errors.Is(err, segment.ErrDamaged) {
+		return fmt.Errorf("%w: %w", raftstore.ErrDamaged, err)
+	}
+	return err
 }
 
 func (s *partitionSurvey) Apply(entries []raftstore.Entry) []any {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/raftstore"
+	"github.com/pushd/pushd/raftstore/disk"
 )
 
 // Stats are the cluster metrics of one node. They convert to telemetry.Cluster; the process sets Ready.
@@ -28,8 +29,15 @@ type Stats struct {
 	DiskStalled       int               // 1 if this node's syncs have hung or been slow for several seconds, else 0
 }
 
-// StoreStats returns the metrics of the Raft store.
-func (n *Controller) StoreStats() raftstore.Stats { return n.store().Stats() }
+// StoreStats returns the metrics of the Raft store. A stand-in reports the free space of the real disk.
+func (n *Controller) StoreStats() raftstore.Stats {
+	stats := n.store().Stats()
+	if n.opener.isWaiting() {
+		stats.Free, _, _ = disk.OS{}.Space(n.dir.Path) // 0 if unknown
+		stats.MinFree = 0
+	}
+	return stats
+}
 
 // Stats counts without asking other nodes.
 func (n *Controller) Stats() Stats {

@@ -156,6 +156,9 @@ func (b *rebuilder) problems() (list []string) {
 		list = append(list, fmt.Sprintf("node %s keeps its damaged files until other nodes lead %s: %s. %s; then restart the node",
 			b.n.cfg.NodeName, describeGroups(groups[damage]), damage, undoAdvice))
 	}
+	if len(list) > 0 && b.n.opener.isWaiting() {
+		list = append(list, fmt.Sprintf("node %s holds no replica until then, so stop no other node", b.n.cfg.NodeName))
+	}
 	return list
 }
 

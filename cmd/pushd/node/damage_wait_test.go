@@ -1,0 +1,101 @@
+package node
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pushd/pushd/cmd/pushd/recovery"
+)
+
+// loseFirstSegment deletes a segment of partition 0 on some nodes, lets them find that out, and stops all.
+func (c *sweptCluster) loseFirstSegment(nodes ...int) {
+	c.stopAll()
+	for _, i := range nodes {
+		mustSucceed(c.T, os.Remove(c.firstSegment(i)))
+	}
+	c.runFor(30 * time.Second)
+	c.stopAll()
+}
+
+func TestARecoveryContinuesFromTheReplicaThatHasItsSegments(t *testing.T) {
+	withTwoPartitions(t, func(c *sweptCluster, _ [2]string) {
+		c.loseFirstSegment(0, 1)
+		for i := range 2 {
+			found, err := recovery.Inspect(c.dataOf(i))
+			mustSucceed(t, err)
+			if held := found.Partitions[0]; held.Index > 0 {
+				t.Errorf("%s offers a replica that it cannot open, up to index %d: a recovery may choose it, and drop the sound one", c.name(i), held.Index)
+			}
+		}
+		sound, err := recovery.Inspect(c.dataOf(2))
+		mustSucceed(t, err)
+		if held := sound.Partitions[0]; held.Damaged || held.Index == 0 {
+			t.Errorf("the sound node offers %+v", held)
+		}
+	})
+}
+
+func TestARecoveryRecreatesAPartitionWhoseSegmentIsLostEverywhere(t *testing.T) {
+	withTwoPartitions(t, func(c *sweptCluster, _ [2]string) {
+		c.loseFirstSegment(0, 1, 2)
+		plan, err := recovery.Recover(recovery.Options{DataDir: c.dataOf(0), RecreateLost: true, Yes: true})
+		mustSucceed(t, err)
+		if !slices.Equal(plan.Lost, []uint16{0}) {
+			t.Errorf("lost partitions: got %v, want [0], since the node cannot start with that replica", plan.Lost)
+		}
+	})
+}
+
+func TestAGroupWhoseLogWasCopiedIsRebuiltOnceItHasALeader(t *testing.T) {
+	withTwoPartitions(t, func(c *sweptCluster, topics [2]string) {
+		c.publishRounds(1, topics[0])
+		c.runFor(5 * time.Second)
+		c.stopAll()
+		flipText(t, filepath.Join(c.dataOf(0), "wal/*.wal"), "event-201.")
+		c.Start(0)
+		c.Start(1)
+		copied := func() bool {
+			_, err := os.Stat(filepath.Join(c.dataOf(0), "raft/g00001/log"))
+			return err == nil
+		}
+		c.within(10*time.Minute, "the copy", func() bool {
+			_ = c.attempt(c.newPublish(topics[1])) // the other partition may still be electing
+			return copied()
+		})
+		c.Start(2)
+		c.within(time.Minute, "the cluster whole", c.whole)
+		if copied() {
+			t.Error("the copy outlasts the rebuild")
+		}
+	})
+}
+
+func TestTheLogStaysBoundedWhileOnePartitionWaits(t *testing.T) {
+	withTwoPartitions(t, func(c *sweptCluster, topics [2]string) {
+		c.publishRounds(1, topics[0])
+		c.runFor(5 * time.Second)
+		c.stopAll()
+		for i := range 2 {
+			flipText(t, filepath.Join(c.dataOf(i), "wal/*.wal"), "event-201.")
+		}
+		c.publishRounds(1000, topics[1])
+		c.runFor(time.Minute)
+		waiting, _ := filepath.Glob(filepath.Join(c.dataOf(0), "wal/*.wal"))
+		sound, _ := filepath.Glob(filepath.Join(c.dataOf(2), "wal/*.wal"))
+		if len(waiting) > len(sound)+20 {
+			t.Errorf("the waiting node has %d log segments, and the sound one %d", len(waiting), len(sound))
+		}
+		c.stopAll()
+		c.runFor(30 * time.Second)
+		c.wantProblem(0, "keeps its damaged files")
+		for i := range 2 {
+			kept, _ := filepath.Glob(filepath.Join(c.dataOf(i), "raft/g00001/log/*.wal"))
+			if len(kept) == 0 {
+				t.Errorf("%s has no copy of the partition's log", c.name(i))
+			}
+		}
+	})
+}
