@@ -35,6 +35,10 @@ func TestARecoveryContinuesFromTheReplicaThatHasItsSegments(t *testing.T) {
 		if held := sound.Partitions[0]; held.Damaged || held.Index == 0 {
 			t.Errorf("the sound node offers %+v", held)
 		}
+		plan, err := recovery.Recover(recovery.Options{DataDir: c.dataOf(0), Survivors: []recovery.Inspection{sound}, Yes: true})
+		if err != nil || len(plan.Lost) > 0 {
+			t.Errorf("a recovery beside the sound node: got %v, and the lost partitions %v", err, plan.Lost)
+		}
 	})
 }
 

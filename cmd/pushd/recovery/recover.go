@@ -67,6 +67,10 @@ func Recover(o Options) (plan Plan, err error) {
 	if len(plan.Lost) > 0 && !o.RecreateLost {
 		return plan, fmt.Errorf("no survivor has a replica of %d partitions (%v): pass every survivor's file with --survivor, or recreate them empty with --recreate-lost; nothing was changed", len(plan.Lost), plan.Lost)
 	}
+	err = s.putAside(own)
+	if err != nil {
+		return plan, err
+	}
 	return plan, s.carryOut(plan)
 }
 
@@ -85,11 +89,10 @@ func (o *Options) mayPutAside(damage error) error {
 
 // stopped is the opened data of a stopped node.
 type stopped struct {
-	dir         *datadir.Dir
-	store       *raftstore.Store
-	catalog     *catalog.StateMachine
-	fatal       chan error               // capacity 1
-	mayPutAside func(damage error) error // nil: damage is only looked at
+	dir     *datadir.Dir
+	store   *raftstore.Store
+	catalog *catalog.StateMachine
+	fatal   chan error // capacity 1
 }
 
 func open(dir string, openStore func(raftstore.Options) (*raftstore.Store, error), mayPutAside func(error) error) (*stopped, error) {
@@ -97,7 +100,7 @@ func open(dir string, openStore func(raftstore.Options) (*raftstore.Store, error
 	if err != nil {
 		return nil, err
 	}
-	s := &stopped{dir: d, catalog: catalog.NewStateMachine(), fatal: make(chan error, 1), mayPutAside: mayPutAside}
+	s := &stopped{dir: d, catalog: catalog.NewStateMachine(), fatal: make(chan error, 1)}
 	s.store, err = openStore(raftstore.Options{Dir: d.Path, NodeID: d.NodeID, Rebuild: mayPutAside, Fatal: func(err error) { s.fatal <- err }})
 	if err != nil {
 		d.Close()
@@ -133,7 +136,7 @@ func (s *stopped) inspect() (Inspection, error) {
 		h := held(survey, int64(last.newest))
 		h.Seeded, in.Splits = raftstore.SeedsOf(s.store).Attempt(datadir.GroupOf(uint16(p))), append(in.Splits, last.splits.Splits()...)
 		if errors.Is(err, raftstore.ErrDamaged) {
-			h, err = Held{Damaged: true}, s.putAside(datadir.GroupOf(uint16(p)), err)
+			h, err = Held{Damaged: true}, nil
 		}
 		if err != nil {
 			return Inspection{}, fmt.Errorf("this node's replica of partition %d: %w", p, err)
@@ -156,15 +159,18 @@ func (c catalogReplayer) Apply(entries []raftstore.Entry) []any {
 	return nil
 }
 
-// putAside moves one damaged replica aside.
-func (s *stopped) putAside(group uint16, damage error) error {
-	if s.mayPutAside == nil {
-		return nil
+// putAside moves the damaged replicas to the quarantine.
+func (s *stopped) putAside(own Inspection) error {
+	for p, h := range own.Partitions {
+		if !h.Damaged {
+			continue
+		}
+		err := s.store.SetAside(datadir.GroupOf(uint16(p)))
+		if err != nil {
+			return err
+		}
 	}
-	if err := s.mayPutAside(damage); err != nil {
-		return err
-	}
-	return s.store.SetAside(group)
+	return nil
 }
 
 func held(s raftstore.Survey, newest int64) Held {
