@@ -61,13 +61,18 @@ func Recover(o Options) (plan Plan, err error) {
 	if err != nil {
 		return plan, err
 	}
-	if plan, err = makePlan(append([]Inspection{own}, o.Survivors...)); err != nil || !o.Yes {
+	plan, err = makePlan(append([]Inspection{own}, o.Survivors...))
+	if err != nil {
+		return plan, err
+	}
+	err = s.checkLastCopies(plan, o)
+	if err != nil || !o.Yes {
 		return plan, err
 	}
 	if len(plan.Lost) > 0 && !o.RecreateLost {
 		return plan, fmt.Errorf("no survivor has a replica of %d partitions (%v): pass every survivor's file with --survivor, or recreate them empty with --recreate-lost; nothing was changed", len(plan.Lost), plan.Lost)
 	}
-	err = s.putAside(own)
+	err = s.putAside()
 	if err != nil {
 		return plan, err
 	}
@@ -92,7 +97,8 @@ type stopped struct {
 	dir     *datadir.Dir
 	store   *raftstore.Store
 	catalog *catalog.StateMachine
-	fatal   chan error // capacity 1
+	fatal   chan error       // capacity 1
+	damage  map[uint16]error // by partition; inspect fills it
 }
 
 func open(dir string, openStore func(raftstore.Options) (*raftstore.Store, error), mayPutAside func(error) error) (*stopped, error) {
@@ -100,7 +106,7 @@ func open(dir string, openStore func(raftstore.Options) (*raftstore.Store, error
 	if err != nil {
 		return nil, err
 	}
-	s := &stopped{dir: d, catalog: catalog.NewStateMachine(), fatal: make(chan error, 1)}
+	s := &stopped{dir: d, catalog: catalog.NewStateMachine(), fatal: make(chan error, 1), damage: map[uint16]error{}}
 	s.store, err = openStore(raftstore.Options{Dir: d.Path, NodeID: d.NodeID, Rebuild: mayPutAside, Fatal: func(err error) { s.fatal <- err }})
 	if err != nil {
 		d.Close()
@@ -136,6 +142,7 @@ func (s *stopped) inspect() (Inspection, error) {
 		h := held(survey, int64(last.newest))
 		h.Seeded, in.Splits = raftstore.SeedsOf(s.store).Attempt(datadir.GroupOf(uint16(p))), append(in.Splits, last.splits.Splits()...)
 		if errors.Is(err, raftstore.ErrDamaged) {
+			s.damage[uint16(p)] = fmt.Errorf("this node's replica of partition %d: %w", p, err)
 			h, err = Held{Damaged: true}, nil
 		}
 		if err != nil {
@@ -159,13 +166,20 @@ func (c catalogReplayer) Apply(entries []raftstore.Entry) []any {
 	return nil
 }
 
-// putAside moves the damaged replicas to the quarantine.
-func (s *stopped) putAside(own Inspection) error {
-	for p, h := range own.Partitions {
-		if !h.Damaged {
-			continue
+// checkLastCopies refuses to give up a damaged replica that no survivor replaces, unless the operator has chosen that.
+func (s *stopped) checkLastCopies(plan Plan, o Options) error {
+	for _, p := range plan.Lost {
+		if damage := s.damage[p]; damage != nil {
+			return o.mayPutAside(damage)
 		}
-		err := s.store.SetAside(datadir.GroupOf(uint16(p)))
+	}
+	return nil
+}
+
+// putAside moves the damaged replicas to the quarantine.
+func (s *stopped) putAside() error {
+	for p := range s.damage {
+		err := s.store.SetAside(datadir.GroupOf(p))
 		if err != nil {
 			return err
 		}
