@@ -51,7 +51,7 @@ type Group struct {
 }
 
 func openGroup(s *Store, id uint16, sm StateMachine, bootstrap []string) (*Group, error) {
-	if why := s.lost(id); why != nil {
+	if why := s.wal.Lost(id); why != nil {
 		return nil, why
 	}
 	g := &Group{id: id, store: s, changes: make(chan struct{}, 1), unled: make(chan struct{}, 1)}

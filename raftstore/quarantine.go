@@ -3,7 +3,9 @@ package raftstore
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -97,7 +99,6 @@ func (s *Store) openOrRebuild(id uint16, sm StateMachine, bootstrap []string) (*
 
 // discard removes the damaged data of a group from the store. The files stay in the quarantine for the operator.
 func (s *Store) discard(id uint16, why error) error {
-	defer s.lockRemoval()()
 	if err := s.setAside(id); err != nil {
 		return err
 	}
@@ -148,12 +149,26 @@ func (s *Store) keepCopies(paths []string) {
 	for _, path := range paths {
 		to, err := s.quarantined(filepath.Base(path))
 		if err == nil {
-			err = copyDurably(s.opts.FS, path, to)
+			err = copyFile(s.opts.FS, path, to)
 		}
 		if err != nil {
 			s.opts.Log.Warn("a damaged file could not be copied to the quarantine", "file", path, "err", err)
 		}
 	}
+}
+
+func copyFile(fsys disk.FS, from, to string) error {
+	in, err := fsys.OpenFile(from, os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := fsys.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(struct{ io.Writer }{out}, struct{ io.Reader }{in})
+	return errors.Join(err, out.Close())
 }
 
 // quarantined returns a new path in the quarantine. If there are too many files in it, it removes the oldest.

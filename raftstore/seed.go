@@ -36,7 +36,7 @@ func (s Seeds) Put(id uint16, attempt uint64, voters []string, snap Snapshot) er
 		defer s.store.mu.Unlock()
 		delete(s.store.groups, id)
 	}()
-	if lost := errors.Is(s.store.lost(id), ErrDamaged); lost || s.store.wal.Group(id) != nil {
+	if lost := s.store.wal.Lost(id) != nil; lost || s.store.wal.Group(id) != nil {
 		if old := s.Attempt(id); !lost && (old == 0 || old >= attempt) {
 			return fmt.Errorf("seed group %d for attempt %d: newer data exists", id, attempt)
 		}

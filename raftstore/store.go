@@ -28,7 +28,6 @@ type Store struct {
 
 	lostAny   bool          // records were lost, and it is not known of which groups
 	housekeep chan struct{} // capacity 1
-	removing  chan struct{} // capacity 1; see lockRemoval
 	closing   chan struct{}
 	kept      sync.WaitGroup
 	purger    purger
@@ -52,7 +51,7 @@ func Open(o Options) (*Store, error) {
 	}
 	s := &Store{
 		opts: o, dir: filepath.Join(o.Dir, "raft"), groups: map[uint16]*Group{}, rebuilt: map[uint16]error{},
-		removing: make(chan struct{}, 1), housekeep: make(chan struct{}, 1), closing: make(chan struct{}),
+		housekeep: make(chan struct{}, 1), closing: make(chan struct{}),
 	}
 	disk := disk.WatchSpace(disk.SpaceOptions{FS: o.FS, Dir: o.Dir, MinFree: o.MinFree, Reserve: o.SegmentBytes, Log: o.Log})
 	w, err := wal.Open(wal.Options{
@@ -203,7 +202,6 @@ func groupDir(id uint16) string { return fmt.Sprintf("g%05d", id) }
 // forget removes a group from the directory and the log. It renames the directory first: so after a crash, Open knows
 // that it has to finish this.
 func (s *Store) forget(id uint16) error {
-	defer s.lockRemoval()()
 	from, aside := filepath.Join(s.dir, groupDir(id)), filepath.Join(s.dir, droppedPrefix+groupDir(id))
 	if err := s.opts.FS.MkdirAll(from, 0o700); err != nil {
 		return err
@@ -231,10 +229,6 @@ func (s *Store) finishDrop(id uint16, aside string) error {
 
 func (s *Store) finishDrops() error {
 	ids, err := s.groupDirs(droppedPrefix)
-	if err != nil {
-		return err
-	}
-	err = s.opts.FS.RemoveAll(filepath.Join(s.dir, lostLogTemp))
 	if err != nil {
 		return err
 	}
@@ -297,7 +291,6 @@ func (s *Store) keep() {
 				s.snapshot(g)
 			}
 		}
-		s.releaseLog()
 		s.relieve()
 		s.purger.step(time.Now(), level)
 	}

@@ -188,7 +188,7 @@ func (s *Store) loadClosed(id uint16) (raftLog, *manifest, error) {
 		return raftLog{}, nil, fmt.Errorf("group %d: %w", id, ErrGroupOpen)
 	}
 	// With OpenForSurvey, damage is still there, and so are groups that a crash kept from being dropped.
-	if why := s.lost(id); why != nil {
+	if why := s.wal.Lost(id); why != nil {
 		return raftLog{}, nil, fmt.Errorf("group %d: %w", id, why)
 	}
 	dropped, err := disk.Exists(s.opts.FS, s.dir, droppedPrefix+groupDir(id))

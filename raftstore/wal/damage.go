@@ -20,7 +20,6 @@ type gap struct {
 type gaps struct {
 	list     []*gap // not resolved
 	suspects map[uint16]*gap
-	segments int // that the log had when it was opened
 }
 
 func (g *gaps) open(from, to uint64, why error) *gap {
@@ -92,8 +91,6 @@ type Damage struct {
 	Groups map[uint16]error // groups that may have lost records, and why
 	Any    bool             // other groups may have lost records, too
 	Files  []string         // segments with damaged bytes
-
-	Segments []string // paths of those that have records of the groups; none until the log is open
 }
 
 // Damage returns the damage that was found, nil if there is none.
@@ -112,9 +109,6 @@ func (w *Log) Damage() *Damage {
 		if s.damage != nil {
 			d.Files = append(d.Files, s.path)
 		}
-	}
-	for _, s := range w.segments[:min(w.gaps.segments, len(w.segments))] {
-		d.Segments = append(d.Segments, s.path)
 	}
 	return d
 }

@@ -122,7 +122,6 @@ func (w *Log) resume(r *recovery) error {
 	if err != nil {
 		return err
 	}
-	w.gaps.segments = len(w.segments)
 	err = r.rewriteLastFrame()
 	if err != nil {
 		return err

@@ -53,53 +53,26 @@ func TestARecoveryRecreatesAPartitionWhoseSegmentIsLostEverywhere(t *testing.T) 
 	})
 }
 
-func TestAGroupWhoseLogWasCopiedIsRebuiltOnceItHasALeader(t *testing.T) {
+func TestTheLogShrinksAgainWhenTheWaitEnds(t *testing.T) {
 	withTwoPartitions(t, func(c *sweptCluster, topics [2]string) {
+		segments := func() int {
+			paths, _ := filepath.Glob(filepath.Join(c.dataOf(0), "wal/*.wal")) // the pattern is valid
+			return len(paths)
+		}
 		c.publishRounds(1, topics[0])
 		c.runFor(5 * time.Second)
 		c.stopAll()
 		flipText(t, filepath.Join(c.dataOf(0), "wal/*.wal"), "event-201.")
-		c.Start(0)
-		c.Start(1)
-		copied := func() bool {
-			_, err := os.Stat(filepath.Join(c.dataOf(0), "raft/g00001/log"))
-			return err == nil
-		}
-		c.within(10*time.Minute, "the copy", func() bool {
-			_ = c.attempt(c.newPublish(topics[1])) // the other partition may still be electing
-			return copied()
-		})
+		c.machines[2].state = machineLeaving // so that partition 0 has no leader
+		c.publishRounds(500, topics[1])
+		waiting := segments()
 		c.Start(2)
-		c.within(time.Minute, "the cluster whole", c.whole)
-		if copied() {
-			t.Error("the copy outlasts the rebuild")
-		}
-	})
-}
-
-func TestTheLogStaysBoundedWhileOnePartitionWaits(t *testing.T) {
-	withTwoPartitions(t, func(c *sweptCluster, topics [2]string) {
-		c.publishRounds(1, topics[0])
-		c.runFor(5 * time.Second)
-		c.stopAll()
-		for i := range 2 {
-			flipText(t, filepath.Join(c.dataOf(i), "wal/*.wal"), "event-201.")
-		}
-		c.publishRounds(1000, topics[1])
+		c.awaitHealth()
+		c.publishRounds(100, topics[1])
 		c.runFor(time.Minute)
-		waiting, _ := filepath.Glob(filepath.Join(c.dataOf(0), "wal/*.wal"))
-		sound, _ := filepath.Glob(filepath.Join(c.dataOf(2), "wal/*.wal"))
-		if len(waiting) > len(sound)+20 {
-			t.Errorf("the waiting node has %d log segments, and the sound one %d", len(waiting), len(sound))
+		if got := segments(); got > waiting/2 {
+			t.Errorf("the log had %d segments during the wait, and still has %d", waiting, got)
 		}
-		c.stopAll()
-		c.runFor(30 * time.Second)
-		c.wantProblem(0, "keeps its damaged files")
-		for i := range 2 {
-			kept, _ := filepath.Glob(filepath.Join(c.dataOf(i), "raft/g00001/log/*.wal"))
-			if len(kept) == 0 {
-				t.Errorf("%s has no copy of the partition's log", c.name(i))
-			}
-		}
+		c.wantEveryEvent()
 	})
 }
