@@ -25,6 +25,7 @@ type pageCache struct {
 	kind   string         // of the file whose sync fails
 	nth    int
 	failed bool
+	spared bool // its syncs neither fail nor count
 }
 
 // cachedFile stays open, so that no other file gets its inode.
@@ -51,6 +52,17 @@ func (c *pageCache) arm(kind string, nth int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.kind, c.nth, c.syncs = kind, nth, map[string]int{}
+}
+
+// spare suspends the failure, for checks that do not restart a node.
+func (c *pageCache) spare() (resume func()) {
+	set := func(spared bool) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.spared = spared
+	}
+	set(true)
+	return func() { set(false) }
 }
 
 func (c *pageCache) hasFailed() bool {
@@ -108,8 +120,10 @@ func (c *pageCache) sync(file *os.File) error {
 	if isLogFile(file.Name()) {
 		kind = "wal/N.wal" // its name is the one that it was created under
 	}
-	c.syncs[kind]++
-	fails := !c.failed && kind == c.kind && c.syncs[kind] == c.nth
+	if !c.spared {
+		c.syncs[kind]++
+	}
+	fails := !c.failed && !c.spared && kind == c.kind && c.syncs[kind] == c.nth
 	f := c.fileAt(file.Name(), file.Stat)
 	if f != nil && !isLogFile(file.Name()) {
 		if _, err := os.Stat(file.Name()); err == nil && filepath.Ext(file.Name()) == ".tmp" { // it was just written from its start

@@ -169,6 +169,7 @@ func (h syncHistory) reboot() {
 	h.stopAll()
 	for _, cache := range h.caches {
 		cache.drop()
+		defer cache.spare()()
 	}
 	h.wantEveryEvent()
 	h.wantOwners()
