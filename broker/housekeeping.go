@@ -17,7 +17,7 @@ func (b *Broker) retain() {
 			noteSpace(p, b.logOf(p.ID()))
 			b.measureBacklogs(p)
 			now := b.options.Now()
-			if p.Tend(now); p.IsOverdue(now) {
+			if p.Tend(now); p.IsOverdue(now) || p.EndsWithRemoved() {
 				b.sendTime(p, now)
 			}
 			b.logTrims(p)

@@ -8,7 +8,8 @@ import (
 )
 
 // DiskLog is a [Log] whose disk space the broker manages. With any other log, deleted events are not erased, and
-// compacted segments stay until the log takes a snapshot by itself.
+// compacted segments stay until the log takes a snapshot by itself. If it has the method ErasedBefore() time.Time, which
+// returns a time before which all calls of Erase have had their effect, [Stats.OldestUnerased] includes the log.
 type DiskLog interface {
 	Log
 	// Snapshot takes a snapshot of the partition and returns when it is committed. The error of a closed log is

@@ -1,5 +1,7 @@
 package broker
 
+import "time"
+
 // Stats are numbers about the partitions of this node. Those of type uint64 count since the node started.
 type Stats struct {
 	Queued        int    // events that wait to be sent to their partition's leader
@@ -8,6 +10,9 @@ type Stats struct {
 	Filtered      uint64 // events that filters skipped, once per subscription
 	BackwardPages uint64 // pages read with [Subscription.Before]
 	Erased        uint64 // events that [Broker.EraseEvents] has erased, including repeated ones
+
+	// OldestUnerased is for how long the oldest deletion or erasure has waited to leave this node's disk; 0: none waits.
+	OldestUnerased time.Duration
 
 	// DroppedForSubscribers counts ephemeral events dropped from the queues of slow subscriptions, or beyond a long poll's page.
 	DroppedForSubscribers uint64
@@ -23,6 +28,9 @@ func (b *Broker) Stats() Stats {
 	s.Filtered, s.BackwardPages, s.DroppedForSubscribers = b.hub.Counts()
 	if peers, ok := b.options.Peers.(interface{ BroadcastsDropped() uint64 }); ok {
 		s.DroppedForPeers = peers.BroadcastsDropped()
+	}
+	for _, p := range b.replicas() {
+		s.OldestUnerased = max(s.OldestUnerased, p.OldestUnerased())
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -16,21 +16,31 @@ import (
 // content of the quarantine is removed when it is 30 minutes old. A request does not survive Close.
 func (s *Store) Erase() { s.purger.eraseWanted.Store(true) }
 
+// ErasedBefore returns a time before which all calls of [Store.Erase] have had their effect on the log.
+func (s *Store) ErasedBefore() time.Time {
+	if at := s.purger.erasedBefore.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
 // Shrink frees, in the background, the inactive segments of the log that no follower needs.
 func (s *Store) Shrink() {
 	s.purger.shrinkWanted.Store(true)
 	s.wakeKeeping()
 }
 
-// purger carries out Erase and Shrink. Apart from the requests, its fields belong to [Store.keep].
+// purger carries out Erase and Shrink. Apart from the atomic ones, its fields belong to [Store.keep].
 type purger struct {
 	store                     *Store
 	eraseWanted, shrinkWanted atomic.Bool
+	erasedBefore              atomic.Pointer[time.Time]
 
 	shrinking   *wal.Purge // nil if the log is not being shrunk
 	shrinkUntil time.Time  // when to give up on the segments that it has not freed
 
 	erasing    *wal.Purge // nil if no erasure is running
+	looked     time.Time  // when the requests were last taken
 	rotated    time.Time  // when the log left the segments of that erasure; zero until then
 	quarantine time.Time  // files quarantined before this time are to be removed; zero if none are left
 	level      disk.Level // for which the log has shrunk, as of the last step
@@ -52,12 +62,7 @@ func (p *purger) step(now time.Time, level disk.Level) {
 		}
 	}
 	if p.erasing == nil {
-		if wanted := p.eraseWanted.Swap(false); wanted || s.wal.HoldsDropped() {
-			p.erasing, p.rotated = wal.PurgeAll(s.wal), time.Time{}
-			if wanted {
-				p.quarantine = now
-			}
-		}
+		p.beginErasing(now)
 	}
 	if p.erasing != nil {
 		p.erase(now)
@@ -65,6 +70,25 @@ func (p *purger) step(now time.Time, level disk.Level) {
 	if !p.quarantine.IsZero() && p.clearQuarantine(now) {
 		p.quarantine = time.Time{}
 	}
+}
+
+// beginErasing begins an erasure if one is needed. Otherwise all earlier requests are done.
+func (p *purger) beginErasing(now time.Time) {
+	p.looked = time.Now()
+	wanted := p.eraseWanted.Swap(false)
+	if wanted {
+		p.quarantine = now
+	}
+	if wanted || p.store.wal.HoldsDropped() {
+		p.erasing, p.rotated = wal.PurgeAll(p.store.wal), time.Time{}
+	} else {
+		p.noteErased()
+	}
+}
+
+func (p *purger) noteErased() {
+	looked := p.looked
+	p.erasedBefore.Store(&looked)
 }
 
 // canSpareLog reports whether the log may shrink on a disk that is only low. If the minimum is too small for a
@@ -90,6 +114,7 @@ func (p *purger) erase(now time.Time) {
 	}
 	if waited := now.Sub(p.rotated); waited >= eraseGrace && p.release(p.erasing, waited >= erasePatience) {
 		p.erasing = nil
+		p.noteErased()
 	}
 }
 

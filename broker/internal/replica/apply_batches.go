@@ -26,11 +26,17 @@ func (p *Replica) applyProposals(c *command.Command) []command.Result {
 	return results
 }
 
-func (p *Replica) applyProposal(q *command.Proposal, c *command.Command) command.Result {
+func (p *Replica) applyProposal(q *command.Proposal, c *command.Command) (result command.Result) {
+	before := p.position
 	if q.Step != nil {
-		return p.applyStep(q, c.Time)
+		result = p.applyStep(q, c.Time)
+	} else {
+		result = p.publish(q, c.IDKey)
 	}
-	return p.publish(q, c.IDKey)
+	if result.Duplicate || q.Step == nil && p.position == before { // a node's own repetition is not reported as a duplicate
+		p.noteRepeat(q, result)
+	}
+	return result
 }
 
 // applyBatch applies a numbered batch once. A repetition gets the first results, refusals included, even if a split has
@@ -47,9 +53,13 @@ func (p *Replica) applyBatch(proposals []command.Proposal, c *command.Command, r
 	}
 	if first, err := command.DecodeResults(encoded, len(results)); err == nil {
 		copy(results, first)
+		for i := range results {
+			p.noteRepeat(&proposals[i], results[i])
+		}
 		return
 	}
 	for i := range results {
+		p.noteRepeat(&proposals[i], command.Result{})
 		results[i].Err = errAbandoned
 	}
 }

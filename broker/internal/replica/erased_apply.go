@@ -8,11 +8,14 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// CheckErase returns the error with which the replica would refuse an erasure now.
+// CheckErase returns the error with which the replica would refuse an erasure now, unless that erases a purged epoch.
 func (p *Replica) CheckErase(c *command.Erase) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	_, err := p.topicToErase(c)
+	if err != nil && p.mayBePurged(c) { // it has an effect in either case
+		return nil
+	}
 	return err
 }
 
@@ -32,6 +35,28 @@ func (p *Replica) topicToErase(c *command.Erase) (*topics.Topic, error) {
 		return nil, protocol.BadRequest.Errorf("topic %s has the offsets 1 to %d, not %d, so nothing was erased", c.Topic, t.Last, c.Offsets[i])
 	}
 	return t, nil
+}
+
+// wasPurged reports whether an erasure names events of an epoch that expired, and after which the topic was used again.
+// p.mu is held.
+func (p *Replica) wasPurged(c *command.Erase) bool {
+	t := p.topics.Find(c.Topic)
+	if t == nil || !t.Exists() {
+		return false
+	}
+	for _, old := range t.DeletedEpochs() {
+		if old.Epoch == c.Epoch && old.Epoch >= p.lostQuorum && old.Reason == protocol.GapExpired {
+			return !slices.ContainsFunc(c.Offsets, func(offset uint64) bool { return offset == 0 || offset > old.Last })
+		}
+	}
+	return false
+}
+
+// mayBePurged is wasPurged, or true if the partition may have forgotten the epoch. That could also be one of another
+// cluster, so the erasure must not report success. p.mu is held.
+func (p *Replica) mayBePurged(c *command.Erase) bool {
+	t := p.topics.Find(c.Topic)
+	return t != nil && t.Exists() && c.Epoch < t.FirstPosition() && c.Epoch <= p.forgotten || p.wasPurged(c)
 }
 
 // positionsOf finds the positions of the retained events among some of a topic, a few under each lock.
@@ -54,11 +79,19 @@ func (p *Replica) positionsOf(topic string, all []uint64) (byOffset map[uint64]u
 func (p *Replica) applyErase(c *command.Erase) error {
 	p.erased.entries++
 	t, err := p.topicToErase(c)
+	if err != nil && p.mayBePurged(c) {
+		p.erasure.request(p.time) // a pass drops every record of an epoch that has ended
+	}
+	if err != nil && p.wasPurged(c) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
+	p.erasure.request(p.time) // also for a repetition, since the log may have the content again
 	var expired []uint64
 	for _, offset := range c.Offsets {
+		p.recentlyErased.add(t.Epoch, offset)
 		position, retained := p.lookahead.positions[offset]
 		if !retained || position > p.position { // a replay can meet events whose records later entries have removed
 			expired = append(expired, offset)
@@ -78,7 +111,6 @@ func (p *Replica) eraseAt(position uint64) {
 	if r := p.tail.at(position); r != nil {
 		p.tail.replace(placeholderOf(r))
 	}
-	p.erasure.request(p.time)
 }
 
 func (p *Replica) eraseExpired(t *topics.Topic, offsets []uint64) {
@@ -96,5 +128,4 @@ func (p *Replica) eraseExpired(t *topics.Topic, offsets []uint64) {
 			p.eraseAt(r.Position)
 		}
 	}
-	p.erasure.request(p.time)
 }

@@ -58,6 +58,7 @@ var faults = map[string]struct {
 	"PushdClientsRefused":         {map[string]string{`pushd_limit_reached_total{limit="readers"}`: "0+5x60"}, nil},
 	"PushdAdmissionOverloaded":    {map[string]string{`pushd_admission_refused_total{reason="timeout"}`: "0+500x60"}, nil},
 	"PushdFilesRunOut":            {map[string]string{"process_open_fds": "950000x60"}, nil},
+	"PushdErasureOverdue":         {map[string]string{"pushd_erasure_oldest_seconds": "3000+60x60"}, nil},
 	"PushdWebhookEventsGivenUp":   {map[string]string{"pushd_webhook_dead_letters_total": "0x50 3x10"}, nil},
 	"PushdConsumerNearRetention":  {map[string]string{"pushd_consumer_near_retention": "0x50 1x10"}, nil},
 	"PushdConsumerStalled":        {map[string]string{`pushd_consumer_oldest_age_seconds{consumer="mail"}`: "0+30x60"}, nil},

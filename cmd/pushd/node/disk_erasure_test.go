@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/pushd/pushd/protocol"
 )
 
 func filesWith(dir, text string) (paths []string) {
@@ -57,5 +59,48 @@ func TestADeletedTopicLeavesEveryDiskOfAnIdleCluster(t *testing.T) {
 				t.Errorf("node %d: got %q, want the event after the deletion, without a rebuild", i, got)
 			}
 		}
+	})
+}
+
+// The duplicate is the partition's last entry, which erasing the log spares.
+func TestADuplicateOfAnErasedEventLeavesEveryDisk(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		const secret = "4111-1111-1111"
+		s.found()
+		publish := func() protocol.Published {
+			stored, err := s.node(0).broker.Publish(t.Context(), &protocol.Publish{Event: protocol.Event{Topic: simTopic, ID: "x", Data: []byte(secret)}})
+			s.wrong(err)
+			return stored
+		}
+		stored := publish()
+		s.wrong(s.node(0).broker.EraseEvents(t.Context(), simTopic, stored.Epoch, []uint64{stored.Offset}))
+		for _, when := range []string{"before", "after"} {
+			publish()
+			time.Sleep(2 * time.Minute)
+			if got := filesWith(s.dir, secret); len(got) > 0 {
+				t.Errorf("a duplicate %s the pass is still in %q", when, got)
+			}
+		}
+	})
+}
+
+func TestTheAgeOfARemovalIsReportedUntilItHasLeftTheDisk(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		const secret = "4111-1111-1111"
+		s.start(0)
+		s.within(time.Minute, "a ready node", func() bool { return s.node(0).ready() == nil })
+		b := s.node(0).broker
+		s.wrong(s.publishAt(0, simTopic, secret))
+		if age := b.Stats().OldestUnerased; age != 0 {
+			t.Errorf("got %v before any removal, want 0", age)
+		}
+		s.wrong(b.DeleteTopic(t.Context(), simTopic))
+		deleted := time.Now()
+		for time.Sleep(time.Second); len(filesWith(s.dir, secret)) > 0; time.Sleep(time.Second) {
+			if age, want := b.Stats().OldestUnerased, time.Since(deleted); (age - want).Abs() > time.Second {
+				t.Fatalf("got %v while the event is on disk, want %v", age, want)
+			}
+		}
+		s.within(10*time.Second, "an age of 0", func() bool { return b.Stats().OldestUnerased == 0 })
 	})
 }

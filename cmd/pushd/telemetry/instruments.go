@@ -110,6 +110,7 @@ var instruments = []instrument{
 	counter("pushd.event.published", "{event}", "Events successfully published through this node.", func(r *Reading) uint64 { return r.Edge.Published }),
 	counter("pushd.event.filtered", "{event}", "Events that subscribers' filters skipped, counted once for subscribers that share a read.", func(r *Reading) uint64 { return r.Broker.Filtered }),
 	counter("pushd.event.erased", "{event}", "Events erased through this node. A repeated erasure counts again.", func(r *Reading) uint64 { return r.Broker.Erased }),
+	gauge("pushd.erasure.oldest", "s", "Age of the oldest deletion or erasure that has yet to leave this node's disk; 0 if there is none.", func(r *Reading) float64 { return r.Broker.OldestUnerased.Seconds() }),
 	counter("pushd.topic.ended", "{topic}", "Topics that clients of this node ended.", func(r *Reading) uint64 { return r.Edge.TopicsEnded }),
 	counter("pushd.history.backward_pages", "{page}", "Pages that clients of this node read with before.", func(r *Reading) uint64 { return r.Broker.BackwardPages }),
 	counters("pushd.ephemeral.dropped", "{event}", "Ephemeral events dropped from the queue of a slow subscriber, or of a slow or unreachable peer.", "queue", func(r *Reading) map[string]uint64 {

@@ -192,6 +192,12 @@ groups:
         annotations:
           summary: "An event has waited {{duration}} for delivery to a webhook"
           description: "'pushctl webhooks' shows which are failing, paused or disabled. Repair, resume or delete them. Raise the threshold if other people run the endpoints."
+      - alert: PushdErasureOverdue
+        expr: pushd_erasure_oldest_seconds > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "Deleted or erased events have been on the disk of {{label "instance"}} for over an hour"
+          description: "The node's log shows 'cannot seal, compact or erase segments' with the cause. Erasure needs 64 MiB of free disk space."
       - alert: PushdWebhookEventsGivenUp
         expr: sum by (job) (increase(pushd_webhook_dead_letters_total[15m])) > 0
         labels: {severity: warning}
