@@ -36,6 +36,7 @@ func TestTheOutboxRelay(t *testing.T) {
 	t.Run("exits on wrong settings", s.testSettings)
 	t.Run("marks rows for causes that it does not know", s.testUnforeseenContent)
 	t.Run("works with a framework's table", s.testFrameworkTable)
+	t.Run("marks rows whose deletion a trigger cancels", s.testCancelingTriggers)
 	t.Run("checks settings through PgBouncer", s.testPooledSettings)
 	t.Run("tells a rejected connection from an outage", s.testRejectedConnections)
 	t.Run("follows a rotated password", s.testRotatedPassword)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/pushd/pushd/protocol"
 )
@@ -192,52 +193,111 @@ const markSQL = `UPDATE %s SET error = $1 WHERE seq = $2`
 func (s *session) commit(ctx context.Context, rows []row) error {
 	var batch pgx.Batch
 	var published []int64
+	var unchanged int64 // a trigger or a rule can cancel a change without an error
+	count := func(tag pgconn.CommandTag) error {
+		unchanged -= tag.RowsAffected()
+		return nil
+	}
 	for i := range rows {
 		if r := &rows[i]; r.published {
 			published = append(published, r.seq)
 		} else if r.rejected != nil {
-			batch.Queue(fmt.Sprintf(markSQL, s.table), s.storable(r.reason()), r.seq)
+			batch.Queue(fmt.Sprintf(markSQL, s.table), s.storable(r.reason()), r.seq).Exec(count)
 		}
 	}
+	unchanged = int64(len(published) + batch.Len())
 	if len(published) > 0 {
-		batch.Queue(fmt.Sprintf(`DELETE FROM %s WHERE seq = ANY($1::bigint[])`, s.table), published)
+		batch.Queue(fmt.Sprintf(`DELETE FROM %s WHERE seq = ANY($1::bigint[])`, s.table), published).Exec(count)
 	}
-	batch.Queue("COMMIT")
-	return s.conn.SendBatch(ctx, &batch).Close()
+	if batch.Len() > 0 {
+		err := s.conn.SendBatch(ctx, &batch).Close()
+		if err != nil {
+			return err
+		}
+	}
+	if unchanged != 0 {
+		return s.commitRest(ctx, rows)
+	}
+	_, err := s.conn.Exec(ctx, "COMMIT")
+	return err
 }
 
-// commitEach is commit after a content error, such as a violated constraint. It marks a published row
-// that cannot be deleted, and stores only the code if the table rejects the reason.
-func (s *session) commitEach(ctx context.Context, rows []row) (err error) {
-	for i := 0; i < len(rows) && err == nil; i++ {
+// commitEach is commit after a content error, such as a violated constraint.
+func (s *session) commitEach(ctx context.Context, rows []row) error {
+	for i := range rows {
 		r := &rows[i]
-		if r.published {
-			if err = s.try(ctx, fmt.Sprintf(`DELETE FROM %s WHERE seq = $1`, s.table), r.seq); isContentError(err) {
-				r.published, r.rejected = false, protocol.Conflict.Errorf("the row was published, but cannot be deleted: %v", err)
-			}
+		if !r.published {
+			continue
 		}
-		if r.rejected != nil {
-			if err = s.try(ctx, fmt.Sprintf(markSQL, s.table), s.storable(r.reason()), r.seq); isContentError(err) {
-				err = s.try(ctx, fmt.Sprintf(markSQL, s.table), s.storable(string(r.rejected.Code)), r.seq)
-			}
+		_, err := s.try(ctx, fmt.Sprintf(`DELETE FROM %s WHERE seq = $1`, s.table), r.seq)
+		if isContentError(err) {
+			r.keep(err.Error())
+		} else if err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		_, err = s.conn.Exec(ctx, "COMMIT")
+	return s.commitRest(ctx, rows)
+}
+
+// keep rejects a published row that cannot be deleted.
+func (r *row) keep(cause string) {
+	r.published, r.rejected = false, protocol.Conflict.Errorf("the row was published, but cannot be deleted: %s", cause)
+}
+
+var errUnchanged = errors.New("no row could be deleted or marked; a trigger or a rule of the table cancels both")
+
+// commitRest marks the published and the rejected rows that are still pending, and ends the transaction. It fails if the
+// round has changed nothing, so that the next one does not follow at once.
+func (s *session) commitRest(ctx context.Context, rows []row) error {
+	settled := map[int64]*row{}
+	for i := range rows {
+		if r := &rows[i]; r.published || r.rejected != nil {
+			settled[r.seq] = r
+		}
+	}
+	query := fmt.Sprintf(`SELECT seq FROM %s WHERE %s AND seq = ANY($1::bigint[])`, s.table, isPending)
+	found, _ := s.conn.Query(ctx, query, slices.Collect(maps.Keys(settled)))
+	pending, err := pgx.CollectRows(found, pgx.RowTo[int64]) // includes the error of Query
+	if err != nil {
+		return err
+	}
+	progress := len(settled) == 0 || len(pending) < len(settled)
+	for _, seq := range pending {
+		marked, err := s.mark(ctx, settled[seq])
+		if err != nil {
+			return err
+		}
+		progress = progress || marked
+	}
+	_, err = s.conn.Exec(ctx, "COMMIT")
+	if err == nil && !progress {
+		return errUnchanged
 	}
 	return err
 }
 
-// try runs a statement whose failure leaves the transaction usable.
-func (s *session) try(ctx context.Context, sql string, args ...any) error {
-	if _, err := s.conn.Exec(ctx, "SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT untried"); err != nil {
-		return err
+// mark stores why a row stays, or only the code if the table rejects the reason.
+func (s *session) mark(ctx context.Context, r *row) (marked bool, err error) {
+	if r.published {
+		r.keep("a trigger or a rule cancels the deletion")
 	}
-	_, err := s.conn.Exec(ctx, sql, args...)
+	marked, err = s.try(ctx, fmt.Sprintf(markSQL, s.table), s.storable(r.reason()), r.seq)
+	if isContentError(err) {
+		return s.try(ctx, fmt.Sprintf(markSQL, s.table), s.storable(string(r.rejected.Code)), r.seq)
+	}
+	return marked, err
+}
+
+// try runs a statement whose failure leaves the transaction usable, and reports whether it has changed a row.
+func (s *session) try(ctx context.Context, sql string, args ...any) (changed bool, err error) {
+	if _, err := s.conn.Exec(ctx, "SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT untried"); err != nil {
+		return false, err
+	}
+	tag, err := s.conn.Exec(ctx, sql, args...)
 	if err != nil {
 		_, _ = s.conn.Exec(ctx, "ROLLBACK TO untried") // the next statement fails if this one does
 	}
-	return err
+	return tag.RowsAffected() > 0, err
 }
 
 // storable escapes a reason so that every database encoding can store it, and shortens it to fit.
