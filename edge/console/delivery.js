@@ -29,13 +29,14 @@ export const deleteButton = (kind, path, lag, effect) => button("Delete…", asy
 
 /**
  * One list of events. It fails alone, because it can need another permission or a finished upgrade.
- * @param {string} title @param {Promise<{events: any[]}>} request @param {string[]} heads @param {(event: any) => unknown[]} cells @param {unknown} action shown unless the list is empty
+ * @param {string} title @param {Promise<{events: any[], up_to_date?: boolean}>} request @param {string[]} heads @param {(event: any) => unknown[]} cells @param {unknown} action shown unless the list is known to be empty
  */
 export async function section(title, request, heads, cells, action) {
   try {
-    const { events } = await request;
+    const { events, up_to_date: complete = events.length < ROWS } = await request;
+    const partial = events.length ? `Only the oldest ${events.length} are shown.` : "Only the oldest were searched, so there may be more.";
     return h("section", {}, h("h2", {}, title), table(title, heads, events.map(cells)),
-      events.length === ROWS && h("p.quiet", {}, `Only the oldest ${ROWS} are shown.`), events.length > 0 && action && h("p.actions", {}, action));
+      !complete && h("p.quiet", {}, partial), (events.length > 0 || !complete) && action && h("p.actions", {}, action));
   } catch (err) {
     return h("section", {}, h("h2", {}, title), h("p.empty", {}, /** @type {Error} */ (err).message));
   }

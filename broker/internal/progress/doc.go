@@ -5,7 +5,7 @@
 // # Invariants
 //
 //   - Every event up to [Reader.ReadUpTo] is finished, unless it is an open [Item] or follows a stream of its topic.
-//   - At most [MaxOpen] items are open, and each topic has at most one stream.
+//   - At most [MaxOpen] items are open, and each topic has at most one stream. A [Budget] can lower that limit.
 //   - An open item is ready, waiting, leased or sending, and only one of these. A redelivery can also hold it back.
 //   - Only its worker or its end time ends a lease. Nothing but [Reader.Hasten], [Reader.RetryBy] and [Reader.Restart]
 //     ends a delay early.

@@ -34,6 +34,7 @@ type Settings struct {
 	MaxAttempts int
 	ReadAhead   int  // events to keep at hand
 	Rejecting   bool // a webhook's endpoint has rejected an event
+	Working     bool // it has delivered events lately, or workers ask for them; it matters only if the [Budget] is scarce
 	Streams     bool // a parallel reader may begin streams
 	Holds       bool // the partition has the format with holds, in which a consumer's state has a reserve and marks backoffs
 }
@@ -56,6 +57,7 @@ type Reader struct {
 	Held int   // leases
 	Due  int64 // no lease ends and no retry of a consumer is due before this time; 0: none is pending
 
+	budget  *Budget // nil: no limit
 	share   share
 	probe   probe
 	random  *rand.Rand
@@ -65,7 +67,9 @@ type Reader struct {
 
 // Add opens an event, and queues it unless it is held back.
 func (r *Reader) Add(it *Item, ready bool) {
+	before := len(r.Open)
 	r.Open[it.Position] = it
+	r.budget.count(before, len(r.Open))
 	r.touch(it)
 	if it.Stream {
 		r.Streams[it.Topic] = it
@@ -87,7 +91,7 @@ func (r *Reader) readAhead() (wanted, has int) {
 			behind = min(len(r.Streams), len(r.share.requeued.byTopic))
 		}
 		return s.ReadAhead, max(len(r.Ready)-(retries-len(r.Waiting))-behind, 0)
-	case s.Rejecting:
+	case s.Rejecting && r.maySearch():
 		return consumer.MaxOpenEvents, 0
 	}
 	return s.ReadAhead, len(r.Open) - retries
@@ -96,7 +100,8 @@ func (r *Reader) readAhead() (wanted, has int) {
 // Room returns how many more events the reader takes.
 func (r *Reader) Room() int {
 	wanted, has := r.readAhead()
-	return min(MaxOpen(r.Leasing && !r.Ordered && r.Owner.Settings().Holds)-len(r.Open), wanted-has)
+	most := min(MaxOpen(r.Leasing && !r.Ordered && r.Owner.Settings().Holds), r.Allowance())
+	return min(most-len(r.Open), wanted-has)
 }
 
 // MaxOpen returns the limit of a reader's open events. A parallel consumer needs the reserve, because all its leases can
@@ -124,7 +129,9 @@ func (r *Reader) Offer(position uint64, topic string) bool {
 // Complete finishes an event that is in no queue. A stream continues with the next event of its topic after a position,
 // whose offset is had.
 func (r *Reader) Complete(it *Item, after, had uint64, now int64) {
+	before := len(r.Open)
 	delete(r.Open, it.Position)
+	r.budget.count(before, len(r.Open))
 	if r.touch(it); it.Leased {
 		r.Held--
 	}

@@ -70,7 +70,7 @@ func (s *share) forget(it *Item) {
 // crowded, since its reader opens all that it may.
 func (r *Reader) mayOpenMore(topic string) bool {
 	switch {
-	case r.Ordered:
+	case r.Ordered, len(r.Open) >= r.Allowance()/4*3: // the rest is for other topics
 		return false
 	case !r.share.crowded() && !r.Owner.Settings().Rejecting:
 		return len(r.Open) < OpenForAll
@@ -184,7 +184,7 @@ func (r *Reader) ResumeTopics() {
 
 // Unfold splits the ready streams, so that a rejecting endpoint can be tried with their newer events.
 func (r *Reader) Unfold() {
-	for i := 0; i < len(r.Ready) && len(r.Open) < openForSound && !r.Ordered; i++ {
+	for i := 0; i < len(r.Ready) && len(r.Open) < openForSound && !r.Ordered && r.maySearch(); i++ {
 		r.split(r.Ready[i])
 	}
 }
