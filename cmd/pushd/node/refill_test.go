@@ -85,6 +85,10 @@ type archive struct {
 }
 
 func withArchive(t *testing.T, nodes, partitions int, test func(*archive)) {
+	withAdjustedArchive(t, nodes, partitions, func(*sim, *Config) {}, test)
+}
+
+func withAdjustedArchive(t *testing.T, nodes, partitions int, adjust func(*sim, *Config), test func(*archive)) {
 	inSim(t, func(_ *testing.T, s *sim) {
 		a := &archive{sim: s, replicas: nodes}
 		s.machines, s.partitions = make([]simMachine, nodes), partitions
@@ -93,6 +97,7 @@ func withArchive(t *testing.T, nodes, partitions int, test func(*archive)) {
 		}
 		s.wrapFS = func(i int, fs disk.FS) disk.FS { return archiveFS{fs, a.disks[i]} }
 		s.adjust = func(cfg *Config) {
+			adjust(s, cfg)
 			cfg.Replicas, cfg.SnapshotBytes = nodes, 4*archiveEventBytes
 			cfg.Log = slog.New(slog.NewTextHandler(a.disks[cfg.NodeName[1]-'1'], nil))
 			cfg.network.broker = func(o *broker.Options) { o.SegmentBytes = 4 * archiveEventBytes }

@@ -67,7 +67,7 @@ func (m *removalModel) wantReads(node int) {
 		m.wantExact(where, seen, began, false)
 	}
 	seen, cursor := m.read(api, "earliest", "chat.*")
-	others, _ := m.read(api, "earliest", "meter.*", "brief.*")
+	others, _ := m.read(api, "earliest", "meter.*", "brief.*", "job.*", "notice.*", "slow.*")
 	maps.Copy(seen, others)
 	m.wantExact(where, seen, began, true)
 	if node == edgeNode {
@@ -116,7 +116,7 @@ func (m *removalModel) wantFilesErased() {
 			content, _ := os.ReadFile(path) // a file that is gone has none
 			text := string(content)
 			for _, e := range m.tracked {
-				if (e.erased || e.deleted) && !strings.Contains(path, "quarantine") && strings.Contains(text, e.marker()) {
+				if e.mustLeaveDisks() && !strings.Contains(path, "quarantine") && strings.Contains(text, e.marker()) {
 					return fmt.Errorf("a file has the removed event %s: %s", e.marker(), path)
 				}
 			}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -23,6 +22,15 @@ type trackedEvent struct {
 	serial                    int
 	sent, stored              time.Time
 	erased, deleted, replaced bool
+	retried                   bool // by Web Push
+	reserved                  bool // for [removalWaits], so that no random change erases it
+}
+
+// mustLeaveDisks has the guide's exception: a deletion does not erase the retries of Web Push.
+func (e *trackedEvent) mustLeaveDisks() bool { return e.erased || e.deleted && !e.retried }
+
+func (e *trackedEvent) event() protocol.Event {
+	return protocol.Event{Topic: e.topic, ID: e.id(), Type: e.marker(), Data: []byte(e.marker()), Headers: []protocol.Header{{Name: "note", Value: e.marker()}}}
 }
 
 // marker is the event's payload, type and header.
@@ -72,7 +80,7 @@ func (m *removalModel) change() {
 		n := m.choice.IntN(removalTopics)
 		m.publish(oneOf(m.choice, m.chat(), m.chat(), fmt.Sprint("meter.", n), fmt.Sprint("brief.", n)))
 		back := m.choice.IntN(min(len(m.tracked), oneOf(m.choice, 3, 100)))
-		if e := m.tracked[len(m.tracked)-1-back]; !e.deleted && m.choice.IntN(3) == 0 {
+		if e := m.tracked[len(m.tracked)-1-back]; !e.deleted && !e.reserved && m.choice.IntN(3) == 0 {
 			m.erase(e)
 		}
 		time.Sleep(time.Duration(m.choice.IntN(800)) * time.Millisecond)
@@ -80,7 +88,7 @@ func (m *removalModel) change() {
 }
 
 // insist repeats a call at any node until it succeeds.
-func (m *removalModel) insist(what string, call func(context.Context, *broker.Broker) error) {
+func (m *removalModel) insist(what string, call func(context.Context, clientBroker) error) {
 	var err error
 	for began := time.Now(); time.Since(began) < 2*time.Minute; time.Sleep(100 * time.Millisecond) {
 		n := m.node(m.choice.IntN(len(m.machines)))
@@ -88,7 +96,7 @@ func (m *removalModel) insist(what string, call func(context.Context, *broker.Br
 			continue
 		}
 		ctx, cancel := context.WithTimeout(m.Context(), 2*time.Second)
-		err = call(ctx, n.broker)
+		err = call(ctx, clientBroker{n.broker, n})
 		cancel()
 		if err == nil {
 			return
@@ -101,11 +109,9 @@ func (m *removalModel) insist(what string, call func(context.Context, *broker.Br
 }
 
 func (m *removalModel) publish(topic string) *trackedEvent {
-	e := &trackedEvent{serial: len(m.tracked), sent: time.Now()}
-	m.insist("publish "+e.marker(), func(ctx context.Context, b *broker.Broker) error {
-		r, err := b.Publish(ctx, &protocol.Publish{Event: protocol.Event{
-			Topic: topic, ID: e.id(), Type: e.marker(), Data: []byte(e.marker()), Headers: []protocol.Header{{Name: "note", Value: e.marker()}},
-		}})
+	e := &trackedEvent{eventAt: eventAt{topic: topic}, serial: len(m.tracked), sent: time.Now()}
+	m.insist("publish "+e.marker(), func(ctx context.Context, b clientBroker) error {
+		r, err := b.Publish(ctx, &protocol.Publish{Event: e.event()})
 		e.eventAt, e.stored = eventAt{topic, r.Epoch, r.Offset}, time.Now()
 		return err
 	})
@@ -116,8 +122,25 @@ func (m *removalModel) publish(topic string) *trackedEvent {
 	return e
 }
 
+// erase erases an event, and then repeats its publish as a client would that has missed the response.
 func (m *removalModel) erase(e *trackedEvent) {
-	m.insist("erase "+e.marker(), func(ctx context.Context, b *broker.Broker) error {
+	m.eraseOnly(e)
+	forgotten := false
+	m.insist("repeat "+e.marker(), func(ctx context.Context, b clientBroker) error {
+		_, err := b.Publish(ctx, &protocol.Publish{Event: e.event(), IfMatch: new(uint64)}) // which keeps it from being stored again
+		forgotten = protocol.CodeOf(err) == protocol.OffsetMismatch
+		if forgotten {
+			return nil
+		}
+		return err
+	})
+	if forgotten { // it is no duplicate after the deduplication window
+		m.eraseOnly(e)
+	}
+}
+
+func (m *removalModel) eraseOnly(e *trackedEvent) {
+	m.insist("erase "+e.marker(), func(ctx context.Context, b clientBroker) error {
 		return b.EraseEvents(ctx, e.topic, e.epoch, []uint64{e.offset})
 	})
 	m.Note("%s is erased at %v", e.marker(), e.eventAt)
@@ -125,9 +148,12 @@ func (m *removalModel) erase(e *trackedEvent) {
 }
 
 func (m *removalModel) deleteChat() {
-	topic := fmt.Sprint("chat.", m.firstChat)
 	m.firstChat++
-	m.insist("delete "+topic, func(ctx context.Context, b *broker.Broker) error {
+	m.deleteTopic(fmt.Sprint("chat.", m.firstChat-1))
+}
+
+func (m *removalModel) deleteTopic(topic string) {
+	m.insist("delete "+topic, func(ctx context.Context, b clientBroker) error {
 		err := b.DeleteTopic(ctx, topic)
 		if protocol.CodeOf(err) == protocol.NoSuchTopic {
 			return nil

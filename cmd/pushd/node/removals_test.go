@@ -25,8 +25,8 @@ const (
 )
 
 // TestRemovalsSurviveWhatHappens plays random histories on three nodes and an edge node. Events are erased, deleted,
-// replaced and expire, beside outages, damage, transfers, splits, restarts and a backup. [removalModel] says what must
-// hold. PUSHD_SEED is the first seed, and PUSHD_REMOVAL_SEEDS their number.
+// replaced and expire, beside outages, damage, transfers, splits, restarts and a backup, and while they await a
+// retry. [removalModel] says what must hold. PUSHD_SEED is the first seed, and PUSHD_REMOVAL_SEEDS their number.
 func TestRemovalsSurviveWhatHappens(t *testing.T) {
 	processors := runtime.GOMAXPROCS(1) // virtual time advances faster without idle threads
 	defer runtime.GOMAXPROCS(processors)
@@ -34,10 +34,11 @@ func TestRemovalsSurviveWhatHappens(t *testing.T) {
 	for seed := first; seed < first+number("PUSHD_REMOVAL_SEEDS", 1); seed++ {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			t.Setenv("TMPDIR", memoryDir())
-			withArchive(t, simFounders, 1+seed%2, func(a *archive) {
+			endpoints := &removalEndpoints{rejected: map[string]bool{}, requests: map[string]int{}}
+			withAdjustedArchive(t, simFounders, 1+seed%2, endpoints.install, func(a *archive) {
 				a.chance, a.frail = newChance(uint64(seed), 1), frailNode
 				h := removalHistory{newRemovalModel(a, newChance(uint64(seed), 2))}
-				h.play()
+				h.play(endpoints)
 			})
 		})
 	}
@@ -64,15 +65,18 @@ func (a *archive) addEdge() (unsubscribe func()) {
 
 type removalHistory struct{ *removalModel }
 
-func (h removalHistory) play() {
+func (h removalHistory) play(endpoints *removalEndpoints) {
 	defer h.addEdge()()
 	defer h.addRecipients()()
+	waits := newRemovalWaits(h.removalModel, endpoints)
 	h.disks[crampedNode].size.Store(roomForOneCopy)
 	h.change()
 	backupAt := h.chance.IntN(removalSteps)
 	for step := range removalSteps {
+		endWaits := waits.begin(step)
 		oneOf(h.chance, h.strike, h.strike, h.strike, h.stayAway, h.split, h.damageABlank)()
 		h.awaitWhole()
+		endWaits()
 		for node := range simFounders {
 			h.wantReads(node)
 		}
@@ -88,6 +92,7 @@ func (h removalHistory) play() {
 	h.wantDeliveries()
 	h.disks[crampedNode].size.Add(mib) // erasing the log needs a segment and this much, which does not scale with segments
 	h.wantFilesErased()
+	waits.wantNoCopies()
 	h.restartAll(h.Crash)
 	h.awaitWhole()
 	for node := range h.machines {
@@ -181,7 +186,7 @@ func TestANodeThatMissedOnlyAnErasureServesNoErasedEvent(t *testing.T) {
 		e := m.publish(m.chat())
 		a.snapshotAll()
 		a.Stop(crampedNode)
-		m.erase(e)
+		m.eraseOnly(e)
 		time.Sleep(15 * time.Minute) // until the others have dropped the log
 		a.Start(crampedNode)
 		for range 100 {

@@ -38,6 +38,7 @@ func (c *Config) webPush() (o webpush.Options, err error) {
 
 // openWebPush starts the workers of Web Push, if the node has a key.
 func (n *Node) openWebPush() error {
+	n.pushCopies = webpush.FollowCopies(n.broker, n.catalog)
 	o, err := n.cfg.webPush()
 	if err != nil || o.Key == nil {
 		return err
@@ -45,13 +46,21 @@ func (n *Node) openWebPush() error {
 	o.Worker, o.Optional, o.Log = n.cfg.NodeName, n.cfg.webPushOptional, n.log
 	o.Broker, o.Webhooks, o.Catalog, o.Policies = n.broker, n.webhooks, n.catalog, policies{n}
 	o.Now = n.clock.Now
-	o.HasErased = n.control.HasErased
 	o.RequireTime = func() error {
 		_, err := n.control.Now()
 		return err
 	}
 	n.push = webpush.Start(o)
 	return nil
+}
+
+// EraseEvents erases events, and then their copies in the retries of Web Push.
+func (b clientBroker) EraseEvents(ctx context.Context, topic string, epoch uint64, offsets []uint64) error {
+	err := b.Broker.EraseEvents(ctx, topic, epoch, offsets)
+	if err != nil {
+		return err
+	}
+	return b.n.pushCopies.Erase(ctx, topic, epoch, offsets)
 }
 
 // drainWebPush hands this node's leases to the other nodes.

@@ -44,6 +44,15 @@ const (
 	retryBytes    = 256 << 20 // per topic; together, a million of the largest messages
 )
 
+// The index of retries.
+const (
+	indexPeriod   = 5 * time.Second        // between looks for new retries
+	indexChunk    = 10_000                 // retries that are read in one turn
+	indexRetry    = 10 * time.Millisecond  // after a replica has not responded
+	candidateSpan = 256                    // offsets within which possible copies are read together
+	otherPatience = 500 * time.Millisecond // for partitions on which the caller must not depend
+)
+
 // Push services.
 const (
 	maxInFlight     = 64            // requests per service and node

@@ -31,6 +31,7 @@ var plainNumber = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?$`)
 // message is what the devices of a topic get for one event.
 type message struct {
 	topic       string
+	epoch       uint64 // 0 in a retry of a release before 0.14.0
 	offset      uint64
 	stored      time.Time
 	ttl         time.Duration // from stored; 0: only for a browser that is online
@@ -42,7 +43,7 @@ type message struct {
 
 // messageOf returns the message of an event, or why it cannot be sent.
 func messageOf(e *wire.Envelope) (m message, err error) {
-	m = message{topic: e.Topic, offset: e.Offset, stored: e.Time, ttl: defaultTTL, contentType: e.ContentType}
+	m = message{topic: e.Topic, epoch: e.Epoch, offset: e.Offset, stored: e.Time, ttl: defaultTTL, contentType: e.ContentType}
 	if m.payload, err = e.Payload(); err != nil {
 		return m, err
 	}

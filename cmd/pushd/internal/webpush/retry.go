@@ -21,6 +21,7 @@ import (
 const (
 	headerDevice    = "push-device"
 	headerTopic     = "push-topic"
+	headerEpoch     = "push-epoch"
 	headerOffset    = "push-offset"
 	headerTime      = "push-time"          // when the original was stored
 	headerHash      = "push-collapse-hash" // the request's Topic header
@@ -38,8 +39,11 @@ type pending struct {
 	notBefore time.Time // zero: at once
 }
 
-// enqueue stores a message for another attempt.
+// enqueue stores a message for another attempt, unless its event was removed during this one.
 func (s *Service) enqueue(j *job, d *device, m *message, a attempt) error {
+	if s.wasRemoved(j, m) {
+		return nil
+	}
 	p := pending{message: *m, device: d.ID, result: a.result, failure: a.failure}
 	delay := a.retryAfter
 	if delay == 0 && a.result == failed {
@@ -77,6 +81,7 @@ func (p *pending) event() protocol.Event {
 	for _, h := range []protocol.Header{ // sorted by name
 		{Name: headerHash, Value: p.collapse},
 		{Name: headerDevice, Value: p.device},
+		{Name: headerEpoch, Value: formatEpoch(p.epoch)},
 		{Name: headerError, Value: p.failure},
 		{Name: headerNotBefore, Value: formatTime(p.notBefore)},
 		{Name: headerOffset, Value: strconv.FormatUint(p.offset, 10)},
@@ -93,6 +98,13 @@ func (p *pending) event() protocol.Event {
 	return e
 }
 
+func formatEpoch(epoch uint64) string {
+	if epoch == 0 {
+		return ""
+	}
+	return strconv.FormatUint(epoch, 10)
+}
+
 func formatTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -107,6 +119,7 @@ func pendingOf(e *wire.Envelope) (p pending, err error) {
 	}
 	h := e.Headers
 	p.topic, p.collapse, p.device, p.result, p.failure = h[headerTopic], h[headerHash], h[headerDevice], result(h[headerResult]), h[headerError]
+	p.epoch, _ = strconv.ParseUint(h[headerEpoch], 10, 64)            // zero without the header
 	p.offset, _ = strconv.ParseUint(h[headerOffset], 10, 64)          // zero without the header
 	p.notBefore, _ = time.Parse(time.RFC3339Nano, h[headerNotBefore]) // zero without the header
 	p.stored, err = time.Parse(time.RFC3339Nano, h[headerTime])
@@ -122,14 +135,17 @@ func (s *Service) retry(j *job) verdict {
 	if err != nil {
 		return deadLetter(err)
 	}
-	erased, err := s.followErasure(j, &p)
-	if err != nil {
-		return j.unfinished("look for an erasure", err)
+	removed, err := s.followRemoval(j, &p)
+	if err != nil && !p.standsForFailure(j.event, s.o.Now()) {
+		return j.unfinished("look for an erasure or a deletion", err)
 	}
-	if erased {
+	if removed && err == nil {
 		return verdict{}
 	}
 	v := s.retryPending(j, &p)
+	if isLast := v.dead || v.failure != "" && j.event.Attempt >= j.event.MaxAttempts; isLast && s.wasRemoved(j, &p.message) {
+		return verdict{} // it gets no dead letter
+	}
 	if v.failure != "" {
 		v.failure = fmt.Sprintf("device %s of topic %s: %s", p.device, p.topic, v.failure)
 		if left := p.timeLeft(s.o.Now()); left < cmp.Or(v.delay, webhook.Backoff(j.event.Attempt)) {
@@ -139,16 +155,22 @@ func (s *Service) retry(j *job) verdict {
 	return v
 }
 
-// followErasure erases a retry, which is a copy, if its original was erased. It reports whether that is so.
-func (s *Service) followErasure(j *job, p *pending) (erased bool, err error) {
-	if !s.o.HasErased() {
-		return false, nil
+// followRemoval reports whether a retry's original was erased or deleted. It erases the retry of an erased one, which
+// [Copies] misses if it is stored at the same time. A deletion erases nothing, because that would end rollback.
+func (s *Service) followRemoval(j *job, p *pending) (removed bool, err error) {
+	removal, err := broker.RemovalOf(j.starting, s.o.Broker, p.topic, p.epoch, p.offset)
+	if removal.Erased {
+		err = s.o.Broker.EraseEvents(j.starting, j.event.Topic, j.event.Epoch, []uint64{j.event.Offset})
 	}
-	offsets, err := broker.ErasedOffsets(j.starting, s.o.Broker, p.topic, p.offset)
-	if err != nil || len(offsets) == 0 {
-		return false, err
-	}
-	return true, s.o.Broker.EraseEvents(j.starting, j.event.Topic, j.event.Epoch, []uint64{j.event.Offset})
+	return removal.Erased || removal.Deleted, err
+}
+
+// wasRemoved reports whether a message's event is known to be erased or deleted. It precedes the storing of a copy.
+func (s *Service) wasRemoved(j *job, m *message) bool {
+	ctx, cancel := context.WithTimeout(j.settling, otherPatience)
+	defer cancel()
+	removal, _ := broker.RemovalOf(ctx, s.o.Broker, m.topic, m.epoch, m.offset) // in doubt, the message must not be lost
+	return removal.Erased || removal.Deleted
 }
 
 // standsForFailure reports whether a lease only repeats the failure that p records. The retry is published without a

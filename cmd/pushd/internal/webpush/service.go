@@ -38,7 +38,6 @@ type Options struct {
 
 	Now         func() time.Time // the cluster's time, or the best guess at it
 	RequireTime func() error     // fails while that is only a guess
-	HasErased   func() bool      // reports whether the cluster has ever erased an event
 }
 
 // Service keeps the devices of topics, and sends them their events.

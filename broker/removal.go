@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/broker/internal/subscriber"
+)
+
+// Removal says how an event was removed. The zero value is that of one that is retained, or has only expired.
+type Removal struct {
+	Erased  bool `json:"erased"`
+	Deleted bool `json:"deleted"` // with its topic
+}
+
+// RemovalOf tells the holder of a copy what has become of the original, as far as its partition remembers. The epoch is 0
+// if unknown. A node before 0.14.0 reports only the erasure of a retained event.
+func RemovalOf(ctx context.Context, b *Broker, topic string, epoch, offset uint64) (Removal, error) {
+	return routed(ctx, func() (Removal, error) {
+		routing := b.catalog.Load().Routing()
+		if routing.Count() == 0 {
+			return Removal{}, subscriber.NotJoinedError()
+		}
+		id := routing.PartitionOf(topic)
+		q := topicsQuery{Partitions: []uint16{id}, Name: topic, Erased: true, Among: []uint64{offset}, RemovalIn: &epoch}
+		if b.local(id) != nil {
+			return removalHere(b, q)
+		}
+		req, _ := json.Marshal(q) // it always encodes
+		removal, err := askReplicas(ctx, b, id, MethodTopics, req, decodeRemoval)
+		if err != nil {
+			return removal, unavailable(err, id)
+		}
+		return removal, nil
+	})
+}
+
+// decodeRemoval also reads the list with which an older node responds.
+func decodeRemoval(answer []byte) (r Removal, err error) {
+	var offsets []uint64
+	if json.Unmarshal(answer, &offsets) == nil {
+		return Removal{Erased: len(offsets) > 0}, nil
+	}
+	err = json.Unmarshal(answer, &r)
+	return r, err
+}
+
+func removalHere(b *Broker, q topicsQuery) (r Removal, err error) {
+	id := q.Partitions[0]
+	p := b.local(id)
+	if p == nil {
+		return r, subscriber.NoReplicaError(id)
+	}
+	r.Erased, r.Deleted = p.RemovalOf(q.Name, *q.RemovalIn, q.Among[0])
+	if !r.Erased && !r.Deleted { // the offset is of the current epoch, or a restore has changed that
+		r.Erased = len(p.ErasedAmong(q.Name, q.Among)) > 0
+	}
+	if !p.Shard().Owns(q.Name) {
+		return Removal{}, replica.MovedError(id)
+	}
+	return r, nil
+}
