@@ -12,6 +12,7 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
+	"github.com/pushd/pushd/protocol/input"
 )
 
 func eraseCommand() *cli.Command {
@@ -53,7 +54,7 @@ func offsetsToErase(c *cli.Context) ([]uint64, error) {
 	}
 	var offsets []uint64
 	for _, text := range c.Args().Tail() {
-		offset, err := strconv.ParseUint(text, 10, 64)
+		offset, err := strconv.ParseUint(input.Trim(text), 10, 64)
 		if err != nil || offset == 0 {
 			return nil, usage.New(fmt.Sprintf("nothing was erased: %s is not an offset, which is a number from 1", protocol.Quote(text)), usage.HelpFor(c))
 		}
