@@ -22,6 +22,7 @@ import (
 	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/broker/leaders"
 	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/internode"
 	"github.com/pushd/pushd/protocol/wire"
@@ -107,6 +108,16 @@ type Options struct {
 	// SegmentBytes is the size at which a segment file ends, from 4 KiB to 64 MiB; 0 means 64 MiB. The thresholds of
 	// compaction scale with it. It is for simulations: replicas do not compare the checksums of smaller segments.
 	SegmentBytes int64
+	// PackAllTopics packs every topic after each log entry, instead of only the idle ones. It changes no result, and is
+	// meant for tests.
+	PackAllTopics bool
+}
+
+func (o *Options) packing() topics.Packing {
+	if o.PackAllTopics {
+		return topics.PackAlways
+	}
+	return topics.PackIdle
 }
 
 // Broker serves the publishers and readers of one node.
@@ -234,7 +245,7 @@ func (b *Broker) ensureReplica(id uint16) *replica.Replica {
 		p = replica.New(replica.Options{
 			ID: id, Dir: filepath.Join(o.Dir, fmt.Sprintf("p%04d", id)), TailBytes: o.TailBytes, Catalog: b.catalog.Load,
 			Guarded: o.Catalog != nil, Has: o.has, Now: o.Now, Fatal: o.Fatal, Waker: b.hub.NewWaker(), Budget: b.budget,
-			SegmentBytes: o.SegmentBytes, MakeRoom: o.MakeRoom,
+			SegmentBytes: o.SegmentBytes, MakeRoom: o.MakeRoom, Packing: o.packing(),
 		})
 		b.partitions[id] = p
 	}

@@ -75,7 +75,7 @@ func checkModel(t *testing.T, logged bool) {
 			if err != nil {
 				r.Fatal(err)
 			}
-			f := p.open(t, newBroker, Options{Self: "self", Dir: dir, TailBytes: 500, Now: p.now}) // without housekeeping: the model does it
+			f := p.open(t, newBroker, Options{Self: "self", Dir: dir, TailBytes: 500, Now: p.now, PackAllTopics: i == 1}) // without housekeeping: the model does it
 			f.OpenPartition(0, &memoryLog{partition: f.ensureReplica(0)})
 			p.replicas[i] = f
 			defer f.Close()

@@ -167,7 +167,7 @@ func TestADeletionIsAGapAfterManyLaterDeletions(t *testing.T) {
 	f.forget("purged.0")
 	f.store(1, 1, "purged.%d")
 	f.store(1, 1, "late.%d")
-	topicOf(f.p, "legacy.0").Past.Epochs = nil // as in a snapshot of release 0.6
+	f.p.Probe().ChangeTopic("legacy.0", func(t *topics.Topic) { t.Past.Epochs = nil }) // as in a snapshot of release 0.6
 	for selector, cursor := range cursors {
 		want := "gap " + selector[:len(selector)-1] + "0 1-2 deleted"
 		if got, _ := drain(t, f.subscribe(cursor, selector), 10); len(got) == 0 || got[0] != want {
@@ -190,6 +190,7 @@ func TestANarrowPolicyChangeVisitsOnlyItsTopics(t *testing.T) {
 	f.pass(0)
 	f.store(3, 3, "job.%d")
 	f.store(3, 3, "new.%d")
+	f.store(1, 1, "t.%d") // an idle topic would be packed without its limits
 	cached := topicOf(f.p, "t.0").Limits
 	f.logPolicy(protocol.Policy{Pattern: "new.*", MaxAge: "5s"})
 	f.logPolicy(protocol.Policy{Pattern: "job.1", MaxAge: "1h"})

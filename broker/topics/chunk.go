@@ -11,26 +11,45 @@ import (
 // ChunkSlots is the number of consecutive slots that are summarized and packed together.
 const ChunkSlots = 256
 
-// chunk holds the topics of consecutive slots. A topic is loaded or packed; if it is both, the loaded one counts.
-// Lookups load topics under the partition's read lock, hence the atomics.
+// chunk holds the topics of consecutive slots. A topic is loaded or packed; if it is both, the loaded one counts. A table
+// from [NewTable] loads topics under the read lock, hence the atomics.
 type chunk struct {
 	active uint64 // no topic has stored or lost an event after this position
 	lost   uint64 // no topic has lost an event after this position
 	loaded atomic.Pointer[loadedTopics]
-	packed *packedTopics // may be nil
-	slack  atomic.Int32  // topics that were emptied, loaded or removed since the last packing
-	used   [ChunkSlots / 64]uint64
-	names  nameFilter
+	packed *packedTopics // nil until the first packing
+
+	count     atomic.Int32 // of the loaded topics
+	slack     atomic.Int32 // about how many of them are idle, plus removed
+	removed   int32        // topics since the last packing
+	changedAt uint32       // the table's tick at the last [packer.noteChange]
+	busyAt    uint64       // the end of the log when slack was last exact, or a topic was added
+	regrouped bool         // a topic was added or removed since the last packing
+
+	used  slotSet
+	names nameFilter
 }
 
 type loadedTopics [ChunkSlots]atomic.Pointer[Topic]
 
-// has reports whether a slot is in use. c may be nil.
-func (c *chunk) has(slot uint32) bool {
-	return c != nil && c.used[slot%ChunkSlots/64]&(1<<(slot%64)) != 0
+// slotSet has a bit for each slot of a chunk.
+type slotSet [ChunkSlots / 64]uint64
+
+func (s *slotSet) has(slot uint32) bool { return s[slot%ChunkSlots/64]&(1<<(slot%64)) != 0 }
+
+func (s *slotSet) set(slot uint32, member bool) {
+	if s.has(slot) != member {
+		s[slot%ChunkSlots/64] ^= 1 << (slot % 64)
+	}
 }
 
-func (c *chunk) toggle(slot uint32) { c.used[slot%ChunkSlots/64] ^= 1 << (slot % 64) }
+// has reports whether a slot is in use. c may be nil.
+func (c *chunk) has(slot uint32) bool { return c != nil && c.used.has(slot) }
+
+// mayRetain reports whether the topic in a slot is loaded, or packed with events. c may be nil.
+func (c *chunk) mayRetain(slot uint32) bool {
+	return c.loadedAt(slot) != nil || c.has(slot) && c.packed.retaining.has(slot)
+}
 
 // firstFree returns the first unused place, or ChunkSlots.
 func (c *chunk) firstFree() uint32 {
@@ -53,12 +72,36 @@ func (c *chunk) loadedAt(slot uint32) *Topic {
 	return nil
 }
 
-// place returns where the loaded topic of a slot is kept.
-func (c *chunk) place(slot uint32) *atomic.Pointer[Topic] {
-	if c.loaded.Load() == nil {
-		c.loaded.CompareAndSwap(nil, new(loadedTopics))
+// load makes t the topic of its slot, unless that is loaded already.
+func (tt *Table) load(c *chunk, t *Topic) {
+	if c.loaded.Load() == nil && c.loaded.CompareAndSwap(nil, tt.takeSpare()) {
+		tt.bytes.Add(loadedTopicsBytes)
 	}
-	return &c.loaded.Load()[slot%ChunkSlots]
+	if c.loaded.Load()[t.Slot%ChunkSlots].CompareAndSwap(nil, t) {
+		c.count.Add(1)
+		tt.bytes.Add(t.size())
+	}
+}
+
+func (tt *Table) takeSpare() *loadedTopics {
+	if spare := tt.spare.Swap(nil); spare != nil {
+		return spare
+	}
+	return new(loadedTopics)
+}
+
+// unload undoes [Table.load]. It needs the write lock.
+func (tt *Table) unload(c *chunk, t *Topic) {
+	c.loaded.Load()[t.Slot%ChunkSlots].Store(nil)
+	freed := t.size()
+	if c.count.Add(-1) == 0 {
+		tt.spare.Store(c.loaded.Swap(nil))
+		freed += loadedTopicsBytes
+	}
+	tt.bytes.Add(-freed)
+	if tt.packing == PackAlways {
+		*t = Topic{} // so that a test notices a pointer which has outlived the lock
+	}
 }
 
 // view returns the topic in a slot, nil if the slot is free. It decodes a packed topic into scratch. c may be nil.
@@ -66,8 +109,23 @@ func (c *chunk) view(slot uint32, scratch *Topic) *Topic {
 	if t := c.loadedAt(slot); t != nil || !c.has(slot) {
 		return t
 	}
-	*scratch = c.packed.topic(slot)
-	return scratch
+	return c.packed.decode(slot, scratch)
+}
+
+// each visits the loaded topics, and the packed ones if asked to. Those are decoded into scratch.
+func (c *chunk) each(first uint32, packed bool, scratch *Topic, visit func(*Topic)) {
+	if !packed && c.loaded.Load() == nil {
+		return
+	}
+	for slot := first; slot < first+ChunkSlots; slot++ {
+		t := c.loadedAt(slot)
+		if t == nil && packed {
+			t = c.view(slot, scratch)
+		}
+		if t != nil {
+			visit(t)
+		}
+	}
 }
 
 // name returns the name of the topic in a slot that is in use.

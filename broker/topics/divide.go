@@ -8,11 +8,7 @@ func (tt *Table) CopyFunc(match func(name string) bool) []Topic {
 	list := make([]Topic, 0, n)
 	for slot := range tt.slotsFrom("") {
 		if matches[slot] {
-			t := *tt.Peek(slot)
-			if t.Past != nil {
-				t.Past = new(*t.Past)
-			}
-			list = append(list, t)
+			list = append(list, tt.chunkOf(slot).view(slot, new(Topic)).clone())
 		}
 	}
 	return list
@@ -22,12 +18,12 @@ func (tt *Table) CopyFunc(match func(name string) bool) []Topic {
 func (tt *Table) RemoveFunc(match func(name string) bool) {
 	matches, _ := tt.mark(match)
 	for i, block := range tt.order {
-		tt.order[i] = slices.DeleteFunc(block, func(slot uint32) bool { return matches[slot] })
+		tt.order[i] = shrunk(slices.DeleteFunc(block, func(slot uint32) bool { return matches[slot] }))
 	}
 	tt.order = slices.DeleteFunc(tt.order, func(block []uint32) bool { return len(block) == 0 })
 	for slot := range tt.Used {
 		if matches[slot] {
-			tt.unlink(tt.Peek(slot))
+			tt.unlink(slot)
 		}
 	}
 }

@@ -9,6 +9,15 @@ type slotsByHash [32]struct {
 	peak  int
 }
 
+// reserve makes room for a number of topics in an empty map.
+func (m *slotsByHash) reserve(topics int) {
+	for i := range m {
+		if share := topics / len(m); share > 0 {
+			m[i].slots, m[i].peak = make(map[uint32]uint32, share), share
+		}
+	}
+}
+
 func (m *slotsByHash) get(hash uint64) (slot uint32, ok bool) {
 	slot, ok = m[hash>>59].slots[uint32(hash)]
 	return slot, ok

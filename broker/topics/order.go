@@ -36,13 +36,51 @@ func (tt *Table) addToOrder(t *Topic) {
 	tt.order[b] = slices.Insert(tt.order[b], at, t.Slot)
 }
 
+// sortOrder makes the order of a table without free slots. That is several times faster than adding each topic.
+func (tt *Table) sortOrder() {
+	type named struct {
+		name string
+		slot uint32
+	}
+	list := make([]named, tt.Used)
+	for slot := range tt.Used {
+		list[slot] = named{tt.name(slot), slot}
+	}
+	slices.SortFunc(list, func(a, b named) int { return strings.Compare(a.name, b.name) })
+	for part := range slices.Chunk(list, orderBlock) {
+		block := make([]uint32, len(part), orderBlock)
+		for i := range part {
+			block[i] = part[i].slot
+		}
+		tt.order = append(tt.order, block)
+	}
+}
+
 func (tt *Table) removeFromOrder(t *Topic) {
 	b, at := tt.placeOf(t.Name)
 	if tt.order[b] = slices.Delete(tt.order[b], at, at+1); len(tt.order[b]) == 0 {
 		tt.order = slices.Delete(tt.order, b, b+1)
-	} else if len(tt.order[b]) < cap(tt.order[b])/4 {
-		tt.order[b] = slices.Clone(tt.order[b])
+	} else {
+		tt.order[b] = shrunk(tt.order[b])
 	}
+}
+
+// shrunk returns a block, or a smaller copy if most of it is free.
+func shrunk(block []uint32) []uint32 {
+	if len(block) < cap(block)/4 {
+		return slices.Clone(block)
+	}
+	return block
+}
+
+// countBelow returns an upper bound for the number of topics that have a prefix.
+func (tt *Table) countBelow(prefix string) int {
+	if len(tt.order) == 0 {
+		return 0
+	}
+	firstBlock, first := tt.placeOf(prefix)
+	lastBlock, last := tt.placeOf(prefix + "\xff")
+	return min(tt.count, (lastBlock-firstBlock)*orderBlock+last-first)
 }
 
 // slotsFrom yields the slots in the order of their names, from a name on.
@@ -70,13 +108,29 @@ func (tt *Table) Ascend(from string, visit func(*Topic) bool) {
 	}
 }
 
+// Walk is [Table.Ascend] for a caller that uses a topic only during its visit, and is faster.
+func (tt *Table) Walk(from string, visit func(*Topic) bool) {
+	w := walker{table: tt}
+	for slot := range tt.slotsFrom(from) {
+		if !w.show(slot, visit) {
+			return
+		}
+	}
+}
+
 // EachRetaining visits at most limit topics that have events and a prefix, in order and from a name on. It returns the
-// name to continue at, or "" at the end.
+// name to continue at, or "" at the end. A topic is valid only during its visit.
 func (tt *Table) EachRetaining(prefix, from string, limit int, visit func(*Topic)) (next string) {
-	skipped := 0
+	skipped, w := 0, walker{table: tt}
+	examine := func(t *Topic) bool {
+		if t.Events() > 0 {
+			visit(t)
+		}
+		return true
+	}
 	for slot := range tt.slotsFrom(max(prefix, from)) {
-		t := tt.Loaded(slot)
-		if skipped++; t == nil && skipped < orderBlock {
+		mayRetain := tt.chunkOf(slot).mayRetain(slot)
+		if skipped++; !mayRetain && skipped < orderBlock {
 			continue
 		}
 		switch name := tt.name(slot); {
@@ -84,8 +138,8 @@ func (tt *Table) EachRetaining(prefix, from string, limit int, visit func(*Topic
 			return ""
 		case limit == 0:
 			return name
-		case t != nil && t.Events() > 0:
-			visit(t)
+		case mayRetain:
+			w.show(slot, examine)
 		}
 		limit, skipped = limit-1, 0
 	}

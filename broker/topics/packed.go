@@ -3,146 +3,164 @@ package topics
 import (
 	"cmp"
 	"encoding/binary"
-	"math"
 	"slices"
 
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// packSlack is the number of changes in a chunk that pays for packing it again.
-const packSlack = 16
+// A packed topic is a byte of these flags, five uvarints, and those that the flags announce, in this order. Most numbers
+// are XORed with a value that is probably close to them.
+const (
+	packedRemovedUpTo = 1 << iota
+	packedRemovedAt   // a stamp that is a time
+	packedRemovedBy   // a stamp that is a position
+	packedQuiet
+	packedUnused
+	packedChain
+	packedPast  // an index into packedTopics.pasts
+	packedEnded // a Past that has nothing but its Ended flag; it has no number
+)
 
-// onlyEnded stands for a Past that has nothing but its Ended flag. Higher numbers refer to packedTopics.pasts.
-const onlyEnded = 1
-
-// packedTopics is the immutable, compact form of a chunk's topics that have no events. It exists only in memory.
+// packedTopics is the compact form of a chunk's idle topics. It exists only in memory, and is immutable, so snapshots
+// share it.
 type packedTopics struct {
-	losses      lossRange
-	unusedSince int32 // the earliest of any topic
+	packedSummary
 
-	names      string
-	numbers    []byte // uvarints, each XORed with a value that is probably close to it
+	names      string // of the loaded topics too, so that the next packing can usually share them
+	numbers    []byte
+	pasts      []Past
 	nameEnds   [ChunkSlots + 1]uint16
-	numbersAt  [ChunkSlots]uint16
-	pasts      []*Past
-	baseEpoch  uint64
-	baseTime   Removal
+	numberEnds [ChunkSlots + 1]uint16
+}
+
+// packedSummary is what a packing takes over from the last one, if no topic has entered or left the chunk. Its bounds
+// then also cover the former values of topics.
+type packedSummary struct {
+	retaining   slotSet // the topics that have events
+	newest      uint64  // none of them has an event after this position
+	losses      lossRange
+	unusedSince int32 // the earliest of the others
+
 	baseMinute int32
+	baseEpoch  uint64
+	baseTime   Removal // 0 until a topic has such a stamp
 }
 
 func (p *packedTopics) name(slot uint32) string {
 	return p.names[p.nameEnds[slot%ChunkSlots]:p.nameEnds[slot%ChunkSlots+1]]
 }
 
-func (p *packedTopics) add(t *Topic, minute int32) {
-	if len(p.numbers) == 0 {
-		p.baseEpoch, p.baseTime, p.baseMinute = t.Epoch, t.RemovedAt, minute
-	}
-	past, unused := 0, cmp.Or(t.UnusedSince, minute)
-	if t.Ended() && t.Past.Deleted|t.Past.Restore|t.Past.Source == 0 && len(t.Past.Epochs) == 0 {
-		past = onlyEnded
-	} else if t.Past != nil {
-		p.pasts = append(p.pasts, t.Past)
-		past = onlyEnded + len(p.pasts)
-	}
-	p.numbersAt[t.Slot%ChunkSlots] = uint16(len(p.numbers))
-	p.numbers = wire.AppendUvarints(p.numbers, t.Epoch^p.baseEpoch, t.Last, t.Bytes, t.LastPosition^t.Epoch, t.RemovedUpTo^t.LastPosition,
-		uint64(t.RemovedAt^p.baseTime), uint64(unused^p.baseMinute), uint64(t.chain), uint64(past))
-	p.losses.add(t)
-	p.unusedSince = min(p.unusedSince, unused)
+func (p *packedTopics) encoded(slot uint32) []byte {
+	return p.numbers[p.numberEnds[slot%ChunkSlots]:p.numberEnds[slot%ChunkSlots+1]]
 }
 
-func (p *packedTopics) topic(slot uint32) Topic {
-	var v [9]uint64
-	rest := p.numbers[p.numbersAt[slot%ChunkSlots]:]
-	for i := range v {
-		number, n := binary.Uvarint(rest)
-		v[i], rest = number, rest[n:]
+// add appends the numbers of a topic. minute is as for [Table.Pack].
+func (p *packedTopics) add(t *Topic, minute int32) {
+	start := len(p.numbers)
+	p.numbers = wire.AppendUvarints(append(p.numbers, 0), t.Epoch^p.baseEpoch, t.Last, t.Events(), t.Bytes, t.LastPosition^t.Epoch)
+	optional := func(flag byte, number uint64) {
+		p.numbers[start] |= flag
+		p.numbers = binary.AppendUvarint(p.numbers, number)
 	}
-	epoch := v[0] ^ p.baseEpoch
-	t := Topic{
-		Name: p.name(slot), Slot: slot, Epoch: epoch, First: v[1] + 1, Last: v[1], Bytes: v[2], LastPosition: v[3] ^ epoch,
-		RemovedUpTo: v[4] ^ v[3] ^ epoch, RemovedAt: Removal(v[5]) ^ p.baseTime, UnusedSince: int32(v[6]) ^ p.baseMinute, chain: uint32(v[7]),
+	if t.RemovedUpTo != 0 {
+		optional(packedRemovedUpTo, t.RemovedUpTo^t.LastPosition)
 	}
-	if v[8] == onlyEnded {
+	if t.RemovedAt > 0 {
+		p.baseTime = cmp.Or(p.baseTime, t.RemovedAt)
+		optional(packedRemovedAt, uint64(t.RemovedAt^p.baseTime))
+	} else if t.RemovedAt < 0 {
+		optional(packedRemovedBy, uint64(-t.RemovedAt)^t.LastPosition)
+	}
+	if t.Events() > 1 { // SkipQuiet does not need it otherwise
+		optional(packedQuiet, uint64(t.quiet))
+	}
+	if t.Events() == 0 {
+		unused := cmp.Or(t.UnusedSince, minute)
+		p.unusedSince = min(p.unusedSince, unused)
+		optional(packedUnused, uint64(uint32(unused^p.baseMinute)))
+	}
+	if t.chain != 0 {
+		optional(packedChain, uint64(t.chain))
+	}
+	if t.Past.equal(&Past{Ended: true}) {
+		p.numbers[start] |= packedEnded
+	} else if t.Past != nil {
+		optional(packedPast, uint64(len(p.pasts)))
+		p.pasts = append(p.pasts, *t.Past)
+	}
+	p.include(t)
+}
+
+func (s *packedSummary) include(t *Topic) {
+	s.retaining.set(t.Slot, t.Events() > 0)
+	if t.Events() > 0 {
+		s.newest = max(s.newest, t.LastPosition)
+	}
+	if t.LostUpTo() > 0 {
+		s.losses.add(t)
+	}
+}
+
+// decode sets t to a copy of the topic in a slot, and returns t. The copy shares only what never changes: its name and
+// its deleted epochs.
+func (p *packedTopics) decode(slot uint32, t *Topic) *Topic {
+	b := p.encoded(slot)
+	flags, r := b[0], uvarints{b, 1}
+	*t = Topic{Name: p.name(slot), Slot: slot}
+	t.Epoch = r.next() ^ p.baseEpoch
+	t.Last = r.next()
+	t.First = t.Last + 1 - r.next()
+	t.Bytes = r.next()
+	t.LastPosition = r.next() ^ t.Epoch
+	if flags&packedRemovedUpTo != 0 {
+		t.RemovedUpTo = r.next() ^ t.LastPosition
+	}
+	if flags&packedRemovedAt != 0 {
+		t.RemovedAt = Removal(r.next()) ^ p.baseTime
+	}
+	if flags&packedRemovedBy != 0 {
+		t.RemovedAt = RemovalBy(r.next() ^ t.LastPosition)
+	}
+	if flags&packedQuiet != 0 {
+		t.quiet = uint32(r.next())
+	}
+	if flags&packedUnused != 0 {
+		t.UnusedSince = int32(r.next()) ^ p.baseMinute
+	}
+	if flags&packedChain != 0 {
+		t.chain = uint32(r.next())
+	}
+	if flags&packedPast != 0 {
+		t.Past = new(p.pasts[r.next()])
+	}
+	if flags&packedEnded != 0 {
 		t.Past = &Past{Ended: true}
-	} else if v[8] != 0 {
-		t.Past = p.pasts[v[8]-onlyEnded-1]
 	}
 	return t
 }
 
-// Pack compacts the topics without events in the first chunk, from a slot on, where that is worthwhile. It returns the
-// slot to continue at, or false at the end. Pointers to those topics become stale, so it needs the write lock. minute
-// is the present value for [Topic.UnusedSince].
-func (tt *Table) Pack(from uint32, minute int32) (next uint32, more bool) {
-	for first := from - from%ChunkSlots; first < tt.Used; first += ChunkSlots {
-		if c := tt.chunkOf(first); c != nil && c.slack.Load() >= packSlack {
-			c.pack(first, minute)
-			return first + ChunkSlots, true
-		}
-	}
-	return 0, false
+// uvarints reads numbers that this process has written. Unlike [binary.Uvarint], it is inlined.
+type uvarints struct {
+	b  []byte
+	at int
 }
 
-func (c *chunk) pack(first uint32, minute int32) {
-	p := &packedTopics{unusedSince: math.MaxInt32, numbers: make([]byte, 0, 16*ChunkSlots)}
-	names, kept := make([]byte, 0, 32*ChunkSlots), false
-	var scratch Topic
-	c.names = nameFilter{}
-	for slot := first; slot < first+ChunkSlots; slot++ {
-		if t := c.view(slot, &scratch); t != nil {
-			if c.names.add(t.Name); t.Events() > 0 {
-				kept = true
-			} else {
-				p.add(t, minute)
-				names = append(names, t.Name...)
-				c.place(slot).Store(nil)
-			}
+func (r *uvarints) next() (number uint64) {
+	for shift := uint(0); ; shift += 7 {
+		c := r.b[r.at]
+		r.at++
+		number |= uint64(c&0x7f) << shift
+		if c < 0x80 {
+			return number
 		}
-		p.nameEnds[slot-first+1] = uint16(len(names))
-	}
-	p.names, p.numbers = string(names), slices.Clone(p.numbers)
-	if c.packed = p; len(names) == 0 {
-		c.packed = nil
-	}
-	if c.slack.Store(0); !kept {
-		c.loaded.Store(nil)
 	}
 }
 
-// EachUnused visits those topics of the chunk that begins at a slot which have had no events since the minute before,
-// or longer. It notes the present minute in topics that have just become empty, so it needs the write lock.
-func (tt *Table) EachUnused(first uint32, present, before int32, visit func(*Topic)) {
-	c := tt.chunkOf(first)
-	if c == nil {
-		return
+// equal reports whether two pasts, which may be nil, are the same.
+func (p *Past) equal(other *Past) bool {
+	if p == nil || other == nil {
+		return p == other
 	}
-	var scratch Topic
-	c.each(first, c.packed != nil && c.packed.unusedSince <= before, &scratch, func(t *Topic) {
-		switch {
-		case t.Events() > 0:
-			t.UnusedSince = 0
-		case t.UnusedSince == 0:
-			t.UnusedSince = present
-		case t.UnusedSince <= before:
-			visit(t)
-		}
-	})
-}
-
-// each visits the loaded topics, and the packed ones if asked to. Those are decoded into scratch.
-func (c *chunk) each(first uint32, packed bool, scratch *Topic, visit func(*Topic)) {
-	if !packed && c.loaded.Load() == nil {
-		return
-	}
-	for slot := first; slot < first+ChunkSlots; slot++ {
-		t := c.loadedAt(slot)
-		if t == nil && packed {
-			t = c.view(slot, scratch)
-		}
-		if t != nil {
-			visit(t)
-		}
-	}
+	return p.Deleted == other.Deleted && p.Restore == other.Restore && p.Source == other.Source && p.Ended == other.Ended &&
+		slices.Equal(p.Epochs, other.Epochs)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -49,13 +48,7 @@ func TestPackingKeepsEveryTopic(t *testing.T) {
 
 func TestRemovedTopicsReturnTheirMemory(t *testing.T) {
 	const n = 50_000
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
-	tt, before := NewTable(), heap()
+	tt, before := NewTable(), liveHeap()
 	for i := range n {
 		tt.Add(fmt.Sprint("job.", i))
 	}
@@ -64,7 +57,7 @@ func TestRemovedTopicsReturnTheirMemory(t *testing.T) {
 			tt.Remove(topic)
 		}
 	}
-	if left := heap() - before; tt.Len() != 10 || left > 2*n {
+	if left := liveHeap() - before; tt.Len() != 10 || left > 2*n {
 		t.Errorf("%d topics of %d keep %d bytes, want 10 with at most %d", tt.Len(), n, left, 2*n)
 	}
 }

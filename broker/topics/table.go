@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -15,8 +16,9 @@ import (
 // topic is used again. The old topic's records are then told from the new one's by their position: they are before its
 // epoch.
 //
-// Topics without events are packed: see [Table.Pack]. At, Find, Add and All load such a topic, so that the caller can
-// change it. The other methods return a copy of it.
+// Idle topics are packed, so a pointer to a topic is valid only until the lock is released. In a table from
+// [NewPackingTable], all lookups follow one rule: between [Table.BeginChange] and [Table.EndChange] they return the topic
+// itself, and otherwise they may return a copy.
 type Table struct {
 	chunks    []*chunk // nil: all its slots are free
 	Used      uint32   // slots that were ever given out
@@ -28,10 +30,23 @@ type Table struct {
 	// order holds the slots in the order of the names of their topics, in blocks. It costs 4 to 8 bytes for each topic.
 	// A tree of names from a library took 40.
 	order [][]uint32
+
+	packer
+	access access
+	loans  []loan
+	spare  atomic.Pointer[loadedTopics] // empty; saves a pass over packed topics an allocation for each
+	bytes  atomic.Int64                 // of the chunks and their topics
 }
 
+// NewTable returns a table that packs only topics without events, and only in [Table.Pack]. At, Find, Add and All load
+// such a topic, so that the caller can change it. The other methods return a copy of it.
 func NewTable() *Table {
-	return &Table{hash: xxhash.Sum64String}
+	return &Table{hash: xxhash.Sum64String, packer: packer{packing: packEmpty}}
+}
+
+// NewPackingTable returns a table for a caller that brackets all changes with [Table.BeginChange] and [Table.EndChange].
+func NewPackingTable(packing Packing) *Table {
+	return &Table{hash: xxhash.Sum64String, packer: packer{packing: packing}, access: reading}
 }
 
 func (tt *Table) Len() int { return tt.count }
@@ -46,25 +61,30 @@ func (tt *Table) chunkOf(slot uint32) *chunk {
 func (tt *Table) name(slot uint32) string { return tt.chunks[slot/ChunkSlots].name(slot) }
 
 // At returns the topic in a slot, nil if the slot is free.
-func (tt *Table) At(slot uint32) *Topic {
-	c := tt.chunkOf(slot)
-	if t := c.loadedAt(slot); t != nil || !c.has(slot) {
-		return t
-	}
-	t := new(c.packed.topic(slot))
-	t.Name = strings.Clone(t.Name) // it would keep all packed names alive
-	c.slack.Add(1)
-	c.place(slot).CompareAndSwap(nil, t)
-	return c.loadedAt(slot)
-}
+func (tt *Table) At(slot uint32) *Topic { return tt.get(slot, tt.access != reading) }
 
 // Peek is [Table.At] for a caller that does not change a topic without events.
-func (tt *Table) Peek(slot uint32) *Topic {
-	c := tt.chunkOf(slot)
-	if t := c.loadedAt(slot); t != nil || !c.has(slot) {
-		return t
+func (tt *Table) Peek(slot uint32) *Topic { return tt.get(slot, tt.access == changing) }
+
+// Name returns the name of the topic in a slot, "" if the slot is free.
+func (tt *Table) Name(slot uint32) string {
+	if !tt.chunkOf(slot).has(slot) {
+		return ""
 	}
-	return new(c.packed.topic(slot))
+	return tt.name(slot)
+}
+
+// Retains reports whether the topic in a slot, which may be free, still has a record that the slot's topic once stored.
+func (tt *Table) Retains(slot uint32, position uint64) bool {
+	var scratch Topic
+	t := tt.chunkOf(slot).view(slot, &scratch)
+	return t != nil && t.Retains(position)
+}
+
+// nextInChain returns the slot of the next topic whose name has the same hash, [segment.NoSlot] if there is none.
+func (tt *Table) nextInChain(slot uint32) uint32 {
+	var scratch Topic
+	return tt.chunkOf(slot).view(slot, &scratch).chain - 1 // 0 wraps to NoSlot
 }
 
 // Loaded returns the topic in a slot, nil if the slot is free or the topic is packed.
@@ -82,11 +102,10 @@ func (tt *Table) findID(hash uint64, id segment.TopicID) *Topic {
 	if !ok {
 		return nil
 	}
-	t := tt.Peek(slot)
-	for t != nil && segment.IDOf(t.Name) != id {
-		t = tt.Peek(t.chain - 1)
+	for slot != segment.NoSlot && segment.IDOf(tt.name(slot)) != id {
+		slot = tt.nextInChain(slot)
 	}
-	return t
+	return tt.Peek(slot)
 }
 
 // SlotOf returns the slot of a topic, [segment.NoSlot] if there is none of that name.
@@ -96,27 +115,34 @@ func (tt *Table) SlotOf(name string) uint32 {
 		return segment.NoSlot
 	}
 	for slot != segment.NoSlot && tt.name(slot) != name {
-		slot = tt.Peek(slot).chain - 1 // chain 0 wraps to NoSlot
+		slot = tt.nextInChain(slot)
 	}
 	return slot
 }
 
 // Add returns the topic of a name, and makes it if need be.
 func (tt *Table) Add(name string) *Topic {
-	if t := tt.Find(name); t != nil {
+	if t := tt.get(tt.SlotOf(name), true); t != nil {
 		return t
 	}
-	slot := tt.takeSlot()
-	t := &Topic{Name: strings.Clone(name), Slot: slot, First: 1} // the name may be a part of a log entry
-	c := tt.chunkOf(slot)
-	c.place(slot).Store(t)
+	t := tt.link(strings.Clone(name)) // the name may be a part of a log entry
+	tt.addToOrder(t)
+	return t
+}
+
+// link makes a topic that is not yet in the order.
+func (tt *Table) link(name string) *Topic {
+	t := &Topic{Name: name, Slot: tt.takeSlot(), First: 1}
+	c := tt.chunkOf(t.Slot)
+	tt.load(c, t)
+	tt.noteChange(c, false)
+	c.regrouped, c.busyAt = true, tt.end+1
 	c.names.add(name)
 	hash := tt.hash(name)
 	if same, ok := tt.byHash.get(hash); ok {
 		t.chain = same + 1
 	}
-	tt.byHash.set(hash, slot)
-	tt.addToOrder(t)
+	tt.byHash.set(hash, t.Slot)
 	return t
 }
 
@@ -128,10 +154,12 @@ func (tt *Table) takeSlot() uint32 {
 	i := tt.vacant[len(tt.vacant)-1]
 	if tt.chunks[i] == nil {
 		tt.chunks[i] = &chunk{}
+		tt.bytes.Add(chunkBytes)
 	}
 	c := tt.chunks[i]
 	slot := i*ChunkSlots + c.firstFree()
-	if c.toggle(slot); c.firstFree() == ChunkSlots {
+	c.used.set(slot, true)
+	if c.firstFree() == ChunkSlots {
 		tt.vacant = tt.vacant[:len(tt.vacant)-1]
 	}
 	tt.Used, tt.count = max(tt.Used, slot+1), tt.count+1
@@ -144,10 +172,15 @@ func (tt *Table) releaseSlot(slot uint32) {
 		at, _ := slices.BinarySearchFunc(tt.vacant, i, func(a, b uint32) int { return int(b) - int(a) })
 		tt.vacant = slices.Insert(tt.vacant, at, i)
 	}
-	c.place(slot).Store(nil)
-	c.slack.Add(1)
-	if c.toggle(slot); c.used == [len(c.used)]uint64{} {
+	if t := c.loadedAt(slot); t != nil {
+		tt.unload(c, t)
+	}
+	tt.noteChange(c, true)
+	c.removed, c.regrouped = c.removed+1, true
+	c.used.set(slot, false)
+	if c.used == (slotSet{}) {
 		tt.chunks[i] = nil
+		tt.bytes.Add(-chunkBytes - c.packed.size())
 	}
 	tt.count--
 }
@@ -155,26 +188,24 @@ func (tt *Table) releaseSlot(slot uint32) {
 // Remove takes a topic out.
 func (tt *Table) Remove(t *Topic) {
 	tt.removeFromOrder(t)
-	tt.unlink(t)
+	tt.unlink(t.Slot)
+	*t = Topic{}
 }
 
 // unlink removes a topic that has left the order.
-func (tt *Table) unlink(t *Topic) {
-	hash := tt.hash(t.Name)
-	t.chain = tt.Peek(t.Slot).chain // t may be a copy from before another removal
-	if first, _ := tt.byHash.get(hash); first != t.Slot {
-		before := tt.At(first)
-		for before.chain != t.Slot+1 {
-			before = tt.At(before.chain - 1)
+func (tt *Table) unlink(slot uint32) {
+	hash, next := tt.hash(tt.name(slot)), tt.nextInChain(slot)
+	if before, _ := tt.byHash.get(hash); before != slot {
+		for tt.nextInChain(before) != slot {
+			before = tt.nextInChain(before)
 		}
-		before.chain = t.chain
-	} else if t.chain != 0 {
-		tt.byHash.set(hash, t.chain-1)
+		tt.get(before, true).chain = next + 1
+	} else if next != segment.NoSlot {
+		tt.byHash.set(hash, next)
 	} else {
 		tt.byHash.remove(hash)
 	}
-	tt.releaseSlot(t.Slot)
-	*t = Topic{}
+	tt.releaseSlot(slot)
 }
 
 // All visits the topics in the order of their slots.
@@ -220,7 +251,7 @@ func (tt *Table) Matching(x *segment.Index, match func(*Topic) bool) func(i int)
 // NoteStored notes that the record at a position, the end of the log, belongs to a topic.
 func (tt *Table) NoteStored(t *Topic, position uint64) {
 	t.quiet, t.LastPosition = uint32(min(position-1-t.LastPosition, math.MaxUint32)), position
-	tt.chunkOf(t.Slot).active = position
+	tt.chunkOf(t.Slot).active, tt.end = position, position
 }
 
 // NoteLost notes that a topic can have lost events up to a position: see [Table.EachLost].
@@ -228,7 +259,7 @@ func (tt *Table) NoteLost(t *Topic, position uint64) {
 	c := tt.chunkOf(t.Slot)
 	c.lost, c.active = max(c.lost, position), max(c.active, position, t.LastPosition)
 	if t.Events() == 0 {
-		c.slack.Add(1)
+		tt.noteChange(c, true)
 	}
 	for _, old := range t.DeletedEpochs() {
 		if old.Unindexed {
@@ -248,14 +279,8 @@ func (tt *Table) EachLost(after uint64, visit func(*Topic)) {
 // Copy returns copies of all topics in the order of their slots. For a free slot it has a topic without a name.
 func (tt *Table) Copy() []Topic {
 	list := make([]Topic, tt.Used)
-	for i := range tt.Used {
-		if t := tt.chunkOf(i).view(i, &list[i]); t != nil {
-			list[i] = *t
-		}
-		if t := &list[i]; t.Past != nil {
-			past := *t.Past
-			t.Past = &past
-		}
+	for t := range tt.View().All() {
+		list[t.Slot] = t.clone()
 	}
 	return list
 }

@@ -95,6 +95,7 @@ func (n *node) start() {
 	must(view.Confirm(context.Background()))
 	n.running.Store(broker.New(broker.Options{
 		Self: n.name, Dir: n.dir, Peers: n, Now: n.now, ScrubRate: -1, Catalog: view, Protocol: func() uint8 { return uint8(n.version.Load()) },
+		PackAllTopics: n.name != "n2",
 	}))
 	for _, r := range n.replicas {
 		r.open()

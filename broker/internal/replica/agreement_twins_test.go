@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,15 +12,18 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/topics"
 )
 
 // twins are two replicas of one log. The leader completes its background work after every entry. The follower has a wrong
-// clock, and does that work only when it is told to.
+// clock, and does that work only when it is told to. The leader never packs a topic. Its shadow always does, and is
+// otherwise treated the same, so both must write the same snapshots. In half of all histories, the follower always does too.
 type twins struct {
 	t                *testing.T
 	seed             uint64
 	now              time.Time
 	leader, follower *Replica
+	shadow           *Replica
 	skew             time.Duration // of the follower's clock
 	lateStamps       bool          // the follower has restarted without records that its snapshot retains
 
@@ -39,16 +43,18 @@ type loggedEntry struct {
 
 func newTwins(t *testing.T, seed uint64) *twins {
 	w := &twins{t: t, seed: seed, now: time.Unix(1_800_000_000, 0), skew: time.Hour, bounds: map[string]uint64{}}
-	w.leader, w.follower = w.open(0, t.TempDir(), new(time.Duration)), w.open(0, t.TempDir(), &w.skew)
+	w.leader = w.open(0, t.TempDir(), new(time.Duration), topics.PackNever)
+	w.shadow = w.open(0, t.TempDir(), new(time.Duration), topics.PackAlways)
+	w.follower = w.open(0, t.TempDir(), &w.skew, []topics.Packing{topics.PackIdle, topics.PackAlways}[seed%2])
 	w.takeSnapshot()
 	return w
 }
 
 // open returns an empty replica with the options of the binary.
-func (w *twins) open(id uint16, dir string, skew *time.Duration) *Replica {
+func (w *twins) open(id uint16, dir string, skew *time.Duration, packing topics.Packing) *Replica {
 	c := &catalog.Catalog{Partitions: [][]string{{"self"}}}
 	p := New(Options{
-		ID: id, Dir: dir, Guarded: true,
+		ID: id, Dir: dir, Guarded: true, Packing: packing,
 		Catalog: func() *catalog.Catalog { return c }, Now: func() time.Time { return w.now.Add(*skew) },
 	})
 	w.t.Cleanup(p.Close)
@@ -61,6 +67,8 @@ func (w *twins) apply(what string, entry []byte) {
 	w.note(fmt.Sprintf("entry %d: %s", index, what))
 	w.log = append(w.log, loggedEntry{entry, w.resultOf(w.leader, index, entry)})
 	w.leader.Tend(w.now)
+	w.wantEqual("the shadow's result", w.resultOf(w.shadow, index, entry), w.log[index-1].result)
+	w.shadow.Tend(w.now)
 	w.follow(index)
 }
 
@@ -106,7 +114,7 @@ func (w *twins) restart() {
 	w.note("the follower restarts")
 	w.follower.Close()
 	w.skew = -w.skew
-	w.follower = w.open(w.follower.id, w.follower.dir, &w.skew)
+	w.follower = w.open(w.follower.id, w.follower.dir, &w.skew, w.follower.packing)
 	w.check(w.follower.Restore(bytes.NewReader(w.snapshot), ""))
 	if h := w.follower.hold.Load(); h != nil {
 		maps.Copy(w.bounds, h.unknown)
@@ -135,12 +143,13 @@ func hasUnindexedEvents(p *Replica) bool {
 func (w *twins) switchToChildren(split catalog.Split) {
 	w.note("the children take over")
 	w.leader, _ = w.seedChild(w.leader, split, new(time.Duration))
+	w.shadow, _ = w.seedChild(w.shadow, split, new(time.Duration))
 	w.follower, w.snapshot = w.seedChild(w.follower, split, &w.skew)
 	w.log = nil
 }
 
 func (w *twins) seedChild(parent *Replica, split catalog.Split, skew *time.Duration) (child *Replica, snapshot []byte) {
-	child = w.open(split.Child, w.t.TempDir(), skew)
+	child = w.open(split.Child, w.t.TempDir(), skew, parent.packing)
 	s, release, err := parent.Seed(split, child)
 	w.check(err)
 	defer release()
@@ -160,6 +169,15 @@ func (w *twins) compare() {
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		w.wantEqual(name, got[name], want[name])
 	}
+	w.wantEqual("the shadow's snapshot", w.settledSnapshot(w.shadow), w.settledSnapshot(w.leader))
+}
+
+func (w *twins) settledSnapshot(p *Replica) string {
+	p.Settle()
+	p.Probe().Recount()
+	s, err := p.Snapshot()
+	w.check(err)
+	return hex.Dump(w.persist(s))
 }
 
 // withoutBounds replaces each upper bound in the description of the follower's topics by the leader's exact position,

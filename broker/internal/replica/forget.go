@@ -77,11 +77,11 @@ func (p *Replica) known(name string) *topics.Topic {
 	return p.tombstones.ByName[name]
 }
 
-// allKnown visits the topics and the tombstones. p.mu is held.
+// allKnown visits the topics and the tombstones. A topic is valid only during its visit. p.mu is held.
 func (p *Replica) allKnown() iter.Seq[*topics.Topic] {
 	return func(yield func(*topics.Topic) bool) {
-		for slot := range p.topics.Used {
-			if t := p.topics.Peek(slot); t != nil && !yield(t) {
+		for t := range p.topics.InSlots(0, p.topics.Used) {
+			if !yield(t) {
 				return
 			}
 		}
@@ -112,7 +112,7 @@ func (p *Replica) Unused(now time.Time) iter.Seq[[]command.UnusedTopic] {
 // unusedTopics appends the topics of one chunk that have been empty or deleted for long, and reports whether more chunks
 // follow. It also notes which topics have just become empty.
 func (p *Replica) unusedTopics(list []command.UnusedTopic, first uint32, now time.Time) (_ []command.UnusedTopic, more bool) {
-	minute := int32(now.Unix() / 60)
+	minute := topics.Minute(now)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.topics.EachUnused(first, minute, minute-int32(forgetEmpty/time.Minute), func(t *topics.Topic) {
@@ -124,11 +124,11 @@ func (p *Replica) unusedTopics(list []command.UnusedTopic, first uint32, now tim
 	return list, first+topics.ChunkSlots < p.topics.Used
 }
 
-// packTopics compacts the topics that have no events, one chunk under each lock.
+// packTopics compacts the idle topics, one chunk under each lock.
 func (p *Replica) packTopics(now time.Time) {
 	slot := uint32(0)
 	p.update(paced, func() (more bool) {
-		slot, more = p.topics.Pack(slot, int32(now.Unix()/60))
+		slot, more = p.topics.Pack(slot, topics.Minute(now))
 		return more
 	})
 }

@@ -13,7 +13,7 @@ type lastFilter struct {
 	began   uint64 // the end of the log when the subscriber started
 	n       uint64
 	applies func(topic string) bool
-	first   map[*topics.Topic]uint64 // position of the first event that passes, for the topics looked up so far
+	first   map[uint32]uint64 // position of the first event that passes, by slot, for the topics looked up so far
 }
 
 // newLastFilter returns the filter for a query, nil if it needs none.
@@ -21,7 +21,7 @@ func newLastFilter(q *Query) *lastFilter {
 	if q.Last.Last == 0 || q.After >= q.Last.Began {
 		return nil
 	}
-	return &lastFilter{began: q.Last.Began, n: uint64(q.Last.Last), applies: q.Scope.Limits, first: map[*topics.Topic]uint64{}}
+	return &lastFilter{began: q.Last.Began, n: uint64(q.Last.Last), applies: q.Scope.Limits, first: map[uint32]uint64{}}
 }
 
 // skips reports whether the subscriber did not ask for the record at a position. f may be nil.
@@ -32,10 +32,10 @@ func (f *lastFilter) skips(p *Replica, t *topics.Topic, position uint64) bool {
 	if f.n == 1 && t.LastPosition <= f.began {
 		return true
 	}
-	first, known := f.first[t]
+	first, known := f.first[t.Slot]
 	if !known {
 		_, first, _ = p.firstOfLast(t, f.n, f.began)
-		f.first[t] = first
+		f.first[t.Slot] = first
 	}
 	return position < first
 }

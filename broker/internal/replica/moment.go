@@ -134,7 +134,8 @@ func (p *Replica) hasDueRemovals(name string) bool {
 	due := p.policies.isLogged() && t != nil && t.Exists() && t.Events() > 0 && (len(p.policies.pending) > 0 || p.policies.trims[name] != nil)
 	if !due && t != nil && p.policies.logged.Load().active && (!p.aging.begun || p.aging.due < p.time || p.policies.inPass) {
 		p.eachOf(t, t.RetainedAfter(), func(s *segment.Segment, i int) bool {
-			due = t.Limits == nil || t.Limits.Policies != p.policies.current().id() || s.Time(i)+int64(hardAge(t.Limits)) < p.time
+			limits := p.loggedLimits(t)
+			due = exceeds(t, &limits, 0, 0) || s.Time(i)+int64(hardAge(&limits)) < p.time
 			return false
 		})
 	}

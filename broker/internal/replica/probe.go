@@ -119,6 +119,11 @@ func (x Probe) Change(f func()) {
 	f()
 }
 
+// ChangeTopic is [Probe.Change] for a topic.
+func (x Probe) ChangeTopic(name string, f func(*topics.Topic)) {
+	x.Change(func() { f(x.p.topics.Find(name)) })
+}
+
 // HoldFiles blocks the replica's file operations, as a compaction does, until release is called.
 func (x Probe) HoldFiles() (release func()) {
 	x.p.files.Lock()

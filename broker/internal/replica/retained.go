@@ -9,7 +9,7 @@ import (
 // returns, so the list has all that are retained later.
 type retained struct {
 	records []segment.Span
-	owners  []*topics.Topic // by record; a topic that has left the table or was packed retains nothing
+	owners  []uint32 // by record, the slot of its topic; a later topic in that slot retains none of them
 
 	// lastDropped is the position of the last record that is not listed, 0 if there is none. Records of other partitions
 	// and of forgotten topics do not count, since no gap is computed from them.
@@ -24,7 +24,7 @@ func (p *Replica) listRetained(list ...*segment.Segment) *retained {
 			switch w := s.Span(i); {
 			case t == nil:
 			case t.Retains(w.Position):
-				kept.records, kept.owners = append(kept.records, w), append(kept.owners, t)
+				kept.records, kept.owners = append(kept.records, w), append(kept.owners, t.Slot)
 			default:
 				kept.lastDropped = w.Position
 			}
@@ -43,7 +43,7 @@ func (p *Replica) countRetained(s *segment.Segment, kept *retained) {
 	p.dropReleases(s)
 	s.Live, s.LiveBytes = 0, 0
 	for i, w := range kept.records {
-		if kept.owners[i].Retains(w.Position) {
+		if p.topics.Retains(kept.owners[i], w.Position) {
 			s.Live++
 			s.LiveBytes += w.Size()
 		}

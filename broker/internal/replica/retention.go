@@ -144,15 +144,15 @@ func (p *Replica) trimChanged(now int64) {
 		if !p.aging.begun {
 			return false // another state was restored, or the policies changed
 		}
-		for end := min(slot+enforceChunk, used); slot < end; slot++ {
-			if t := p.topics.Loaded(slot); t != nil && t.Exists() {
-				p.policies.catchUp(t)
-				p.trimTopic(t, 0, now)
-				p.aging.include(t, p.aging.from)
-				p.watchIfLarge(t)
-			}
-		}
-		return slot < used
+		next, more := p.topics.EachRecent(topics.Recent{}, slot, func(t *topics.Topic) {
+			slot = t.Slot
+			p.policies.catchUp(t)
+			p.trimTopic(t, 0, now)
+			p.aging.include(t, p.aging.from)
+			p.watchIfLarge(t)
+		})
+		slot = next
+		return more && slot < used
 	})
 }
 

@@ -12,11 +12,10 @@ const CompareTopics = 1024 // per request of a comparison
 // there are none.
 func (p *Replica) ComparisonRequest(from uint32) (req []byte, more bool) {
 	r := p.policies
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for slot := from; slot < min(from+CompareTopics, p.topics.Used); slot++ {
-		t := p.topics.Peek(slot)
-		if t == nil || !t.Exists() || t.First == 1 || !r.held() && t.Events() >= p.limitsOf(t).Events {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	for t := range p.topics.InSlots(from, from+CompareTopics) {
+		if !t.Exists() || t.First == 1 || !r.held() && t.Events() >= p.loggedLimits(t).Events {
 			continue
 		}
 		if req == nil {

@@ -15,11 +15,12 @@ func (p *Replica) NextTopics() (names []string) {
 	r := p.policies
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for end := min(r.nextSlot+MaxRemovedTopics, p.topics.Used); r.nextSlot < end; r.nextSlot++ {
-		if t := p.topics.Loaded(r.nextSlot); t != nil && t.Exists() && t.Events() > 0 {
+	for t := range p.topics.InSlots(r.nextSlot, r.nextSlot+MaxRemovedTopics) {
+		if t.Exists() && t.Events() > 0 {
 			names = append(names, t.Name)
 		}
 	}
+	r.nextSlot += MaxRemovedTopics
 	if r.nextSlot >= p.topics.Used {
 		r.nextSlot = 0
 	}

@@ -23,7 +23,7 @@ type File struct {
 type Snapshot struct {
 	partition *Replica
 	head      []byte          // the encoded state up to the topics
-	topics    []topics.Topic  // copies; there may be a million, so they are encoded later
+	topics    *topics.View    // there may be a million, so they are encoded later
 	deleted   []byte          // the encoded state between the topics and the event ids
 	ids       *dedupe.IDs     // shares its entries with the partition's table; encoded later too
 	rest      []byte          // the encoded state after the event ids
@@ -57,11 +57,11 @@ func (p *Replica) Snapshot() (*Snapshot, error) {
 	p.storeUnlogged()
 	p.mu.RLock() // readers go on
 	defer p.mu.RUnlock()
-	return p.capture(p.topics.Copy(), p.topics.Len()), nil
+	return p.capture(p.topics.View()), nil
 }
 
-// capture copies the state, with a list that has count topics. p.mu is held, and all records are on file.
-func (p *Replica) capture(list []topics.Topic, count int) *Snapshot {
+// capture copies the state, with the topics of a view. p.mu is held, and all records are on file.
+func (p *Replica) capture(view *topics.View) *Snapshot {
 	snapshot := &Snapshot{partition: p, replaced: slices.Clone(p.replaced), removed: slices.Clone(p.removed), modulus: p.Shard().Modulus}
 	for _, s := range p.segments {
 		if s.Len() == 0 {
@@ -77,7 +77,7 @@ func (p *Replica) capture(list []topics.Topic, count int) *Snapshot {
 			snapshot.files = append(snapshot.files, File{filepath.Base(path), path, s.IndexSize()})
 		}
 	}
-	snapshot.head, snapshot.topics, snapshot.deleted = p.encodeHead(count), list, p.encodeDeleted()
+	snapshot.head, snapshot.topics, snapshot.deleted = p.encodeHead(view.Len()), view, p.encodeDeleted()
 	snapshot.ids, snapshot.rest = p.dedupe.StartCopy().IDs, p.encodeRest(snapshot.segments)
 	if p.pending.Used() {
 		snapshot.pending, snapshot.shard = p.pending.View(), p.Shard()

@@ -29,7 +29,7 @@ func (p *Replica) Restore(state io.Reader, dir string) error {
 	if err != nil {
 		return fmt.Errorf("read the snapshot: %w", err)
 	}
-	next := New(Options{ID: p.id, Dir: p.dir, Catalog: p.catalog, Guarded: p.policies.guarded, Has: p.has, Now: p.now})
+	next := New(Options{ID: p.id, Dir: p.dir, Catalog: p.catalog, Guarded: p.policies.guarded, Has: p.has, Now: p.now, Packing: p.packing})
 	segments, err := next.decodeState(b)
 	if err != nil {
 		return err
@@ -196,11 +196,15 @@ func (p *Replica) forgetMissing(missing []snapshotSegment) map[string]uint64 {
 	}
 	p.unindexed = max(p.unindexed, missing[len(missing)-1].final)
 	removed := map[string]uint64{}
-	for t := range p.topics.All() {
-		if t.Exists() && p.countRecords(t, t.RetainedAfter(), p.position) < t.Events() {
-			p.forgetUpTo(t, p.lostPrefix(t))
-			removed[t.Name] = t.RemovedUpTo
-		}
+	for slot, more := uint32(0), true; more; {
+		p.mu.Lock() // its release packs the changed topics
+		slot, more = p.topics.EachRecent(topics.Recent{}, slot, func(t *topics.Topic) {
+			if t.Exists() && p.countRecords(t, t.RetainedAfter(), p.position) < t.Events() {
+				p.forgetUpTo(t, p.lostPrefix(t))
+				removed[t.Name] = t.RemovedUpTo
+			}
+		})
+		p.mu.Unlock()
 	}
 	return removed
 }

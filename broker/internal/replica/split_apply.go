@@ -45,6 +45,8 @@ func (p *Replica) applySplit(c *command.Command) (thawed bool) {
 
 // becomeChild turns a restored copy of the frozen parent into the child. It does nothing to any other state.
 func (p *Replica) becomeChild() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if l := p.lineage.Load(); l.isSeedOf(p.id) {
 		p.lineage.Store(&lineage{modulus: l.freeze.Modulus, shared: p.position})
 		p.entry = 0 // the child has its own log
@@ -58,10 +60,8 @@ func (p *Replica) dropForeign() {
 	shard := p.Shard()
 	p.topics.RemoveFunc(func(name string) bool { return !shard.Owns(name) })
 	epochs := make(map[uint64]bool, p.topics.Len()) // an epoch is a position, so it identifies the topic of an event id
-	for slot := range p.topics.Used {
-		if t := p.topics.Peek(slot); t != nil {
-			epochs[t.Epoch] = true
-		}
+	for t := range p.topics.View().All() {
+		epochs[t.Epoch] = true
 	}
 	epochs[stepEpoch] = true
 	p.dedupe = p.dedupe.Retain(epochs)

@@ -81,8 +81,7 @@ func (p *Replica) captureSeed(split catalog.Split, heir *Replica) (child *Snapsh
 	seed.dedupe, ids.split, ids.indexes = recent, split, segment.VerifiedOf(p.segments)
 	heir.inheritedIDs.put(ids)
 	shard := catalog.Shard{Partition: split.Child, Modulus: p.lineage.Load().freeze.Modulus}
-	moved := p.topics.CopyFunc(shard.Owns)
-	child = seed.capture(moved, len(moved))
+	child = seed.capture(p.topics.ViewFunc(shard.Owns))
 	child.files, child.shareTo, child.shard = append(child.files, ids.file), heir.dir, shard
 	return child, nil
 }

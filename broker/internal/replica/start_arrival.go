@@ -35,9 +35,10 @@ func (p *Replica) searchEndAt(at time.Time) (position uint64) {
 	defer p.searching.Unlock()
 	for slot, more := uint32(0), true; more; {
 		p.view(func() {
-			for end := min(slot+topics.ChunkSlots, p.topics.Used); slot < end; slot++ {
-				position = max(position, removedBefore(p.topics.Peek(slot), at))
+			for t := range p.topics.InSlots(slot, slot+topics.ChunkSlots) {
+				position = max(position, removedBefore(t, at))
 			}
+			slot += topics.ChunkSlots
 			more = slot < p.topics.Used
 		})
 	}

@@ -33,12 +33,12 @@ func topicBytes(t testing.TB, n int) float64 {
 	return (float64(after) - float64(before)) / float64(n)
 }
 
-func TestATopicWithOneEventTakesLessThan200Bytes(t *testing.T) {
+func TestATopicWithOneEventTakesLessThan110Bytes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("uses much data")
 	}
-	if got := topicBytes(t, 200_000); got > 200 {
-		t.Errorf("a topic with one event takes %.0f bytes of heap, want at most 200", got)
+	if got := topicBytes(t, 200_000); got > 110 {
+		t.Errorf("a topic with one event takes %.0f bytes of heap, want at most 110", got)
 	}
 }
 

@@ -9,6 +9,13 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
+// TopicCount returns the number of topics in memory, which includes deleted ones, and an estimate of their heap.
+func (p *Replica) TopicCount() (count int, bytes int64) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.topics.Len(), p.topics.Bytes()
+}
+
 // eachNamed visits the topics whose names begin with prefix and come after another name, in order, until f returns
 // false. f holds p.mu for reading. There may be a million topics, so the lock is released after every few of them:
 // events may be applied between two calls of f. Each call is a step, which is repeated if it misses a page.
@@ -17,7 +24,7 @@ func (p *Replica) eachNamed(prefix, after string, f func(*topics.Topic) bool) {
 		p.view(func() {
 			more = false
 			seen := 0
-			p.topics.Ascend(from, func(t *topics.Topic) bool {
+			p.topics.Walk(from, func(t *topics.Topic) bool {
 				switch from = t.Name; {
 				case !strings.HasPrefix(t.Name, prefix):
 					return false

@@ -51,7 +51,7 @@ func (p *Replica) applyTrim(c *command.Trim) {
 
 // retaining returns a topic that has events, nil if there is none of that name. p.mu is held.
 func (p *Replica) retaining(name string) *topics.Topic {
-	if t := p.topics.Loaded(p.topics.SlotOf(name)); t != nil && t.Exists() && t.Events() > 0 {
+	if t := p.topics.Find(name); t != nil && t.Exists() && t.Events() > 0 {
 		return t
 	}
 	return nil

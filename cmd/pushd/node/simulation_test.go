@@ -31,7 +31,7 @@ type figures struct {
 // a webhook, and the clients of package witness run. Package nemesis lists what happens, package oracle what must hold.
 // PUSHD_SEEDS sets how many, PUSHD_SEED the first one. One in five is busy, and one
 // in ten has more partitions and lasts longer. One in four runs on an aged cluster.
-// Every other one misses index pages.
+// Every other one misses index pages, and half of either kind pack all topics after each entry.
 // One in six splits its partitions, or every one with PUSHD_SPLITS=1, and then ends one fault after its last split.
 // Beyond the seeds of make release-check, one in seven has bursts of jobs above the default retention; with PUSHD_BURSTS=1 all do.
 // Bursts with missed pages can take minutes: each miss repeats a step that reads thousands of open events.

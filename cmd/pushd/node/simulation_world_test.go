@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/cmd/pushd/internal/control"
@@ -44,6 +45,7 @@ type sim struct {
 	pace       time.Duration                         // publishers pause so many times as long as in a busy history
 	bulk       int                                   // events in a large batch
 	edges      bool                                  // nodes after the founders hold no replicas
+	packsAll   bool                                  // nodes pack every topic after each entry
 	frail      int                                   // the machine whose disk may lose what it has
 	damaged    bool                                  // and it has
 	alike      bool                                  // all nodes are started with the addresses of the founders
@@ -95,6 +97,7 @@ func newSim(t *testing.T, seed uint64, dir string) *sim {
 	s := &sim{
 		T: t, Timeline: oracle.NewTimeline(), chance: newChance(seed, 1), net: memnet.New(), dir: dir, partitions: 1, steps: 6, pace: 5, bulk: 40, stop: make(chan struct{}), machines: make([]simMachine, simMachines),
 		ledger: oracle.NewLedger(), waits: &oracle.Waits{}, frail: int(seed % simFounders), referee: referee{led: map[[2]uint64]string{}}, flipped: map[string]string{},
+		packsAll: seed%4 < 2,
 	}
 	if seed%5 == 0 {
 		s.pace, s.bulk = 1, 250
@@ -200,6 +203,7 @@ func (s *sim) config(i int, at, dir string, fs disk.FS) Config {
 			listen: s.net.Listen, transport: s.net.Transport(at + ":7342"), dial: dial,
 			endpoints: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }},
 			store:     func(o *raftstore.Options) { o.SegmentBytes, o.FS = 256<<10, fs },
+			broker:    func(o *broker.Options) { o.PackAllTopics = s.packsAll },
 			wall:      func() time.Time { return time.Now().Add(s.aheadOf(i)) },
 		},
 	}
