@@ -139,6 +139,7 @@ type Broker struct {
 	leaders *leaders.Set
 
 	openingFeed chan struct{} // capacity 1: full while a stream prepares its first frame
+	addingUp    chan struct{} // capacity 1: full during a page of usage
 
 	mu         sync.Mutex // guards what follows
 	partitions map[uint16]*replica.Replica
@@ -193,7 +194,7 @@ func newBroker(o Options) *Broker {
 	b.leaders = newLeaders(b)
 	b.feeds = newFeeds(b) // they use b.leaders
 	b.repairs = newRepairs(b)
-	b.openingFeed = make(chan struct{}, 1)
+	b.openingFeed, b.addingUp = make(chan struct{}, 1), make(chan struct{}, 1)
 	b.hub = subscriber.New(subscriber.Node{
 		Running: b.running, Go: b.spawn, Now: o.Now, Log: o.Log, Has: b.options.has, Catalog: b.catalog.Load, View: o.Catalog, Salt: b.salt.Load,
 		Leaders: b.leaders, Feeds: b.feeds, Repairs: b.repairs, Local: b.local, Leads: func(id uint16) bool { return b.batcherOf(id) != nil },

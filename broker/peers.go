@@ -58,6 +58,7 @@ var answers = map[uint8]func(b *Broker, ctx context.Context, req []byte) ([]byte
 	internode.Compare:       (*Broker).serveCompare,
 	internode.RemovedEvents: (*Broker).serveRemoved,
 	internode.Pending:       (*Broker).servePending,
+	internode.Usage:         (*Broker).serveUsage,
 }
 
 // Methods lists what [Broker.ServeCall] answers.

@@ -5,6 +5,7 @@ import "time"
 // Stats are numbers about the partitions of this node. Those of type uint64 count since the node started.
 type Stats struct {
 	Queued        int    // events that wait to be sent to their partition's leader
+	Topics        int    // in the memory of this node's replicas, including deleted ones that are not yet purged
 	Damaged       uint64 // events and index files whose checksum failed
 	Repaired      uint64 // how many of them were repaired
 	Filtered      uint64 // events that filters skipped, once per subscription
@@ -31,6 +32,8 @@ func (b *Broker) Stats() Stats {
 	}
 	for _, p := range b.replicas() {
 		s.OldestUnerased = max(s.OldestUnerased, p.OldestUnerased())
+		count, _ := p.TopicCount()
+		s.Topics += count
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -57,7 +57,7 @@ func listAtLeader(ctx context.Context, b *Broker, topic string) ([]protocol.Topi
 		b.leaders.LearnPositions(ctx, []uint16{id}) // a node before 0.9.0 answers as a follower, too
 		answer, _, err := askLeaderOfTopic(ctx, b, topicsQuery{Name: topic, Limit: 1, AtLeader: true, Required: b.leaders.Acked.Get(id)})
 		if err == nil {
-			return decodeTopics(answer)
+			return decodeJSON[[]protocol.TopicInfo](answer)
 		}
 		if err = unavailable(err, id); protocol.CodeOf(err) != protocol.NoLeader || !Pause(ctx, retryPause) {
 			return nil, err

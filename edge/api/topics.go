@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -20,11 +21,18 @@ type activeTopics interface {
 	ActiveTopics(ctx context.Context, prefix, after string, limit int) (protocol.TopicList, error)
 }
 
+// usageTopics is implemented by [Topics] that can be added up by prefix.
+type usageTopics interface {
+	Usage(ctx context.Context, prefix, after string, limit int) (protocol.UsageList, error)
+}
+
+var _ usageTopics = (*broker.Broker)(nil)
+
 const topicsTopic = "$topics"
 
 type topicsAPI struct{ Topics }
 
-// TopicRoutes returns the routes that list, describe and delete topics, and erase their events.
+// TopicRoutes returns the routes that list, add up, describe and delete topics, and erase their events.
 func TopicRoutes(t Topics) []Route {
 	a := topicsAPI{t}
 	return []Route{
@@ -32,6 +40,7 @@ func TopicRoutes(t Topics) []Route {
 			Path: "/v1/topics", AdminTopic: topicsTopic, Methods: On(http.MethodGet, a.list),
 			Options: map[string]Options{http.MethodGet: {Query: []string{"prefix", "active", "after", "limit"}, Ignored: []string{"sort"}}}, // the console sorts by itself
 		},
+		{Path: "/v1/usage", AdminTopic: topicsTopic, Methods: On(http.MethodGet, a.usage), Options: Takes(http.MethodGet, "prefix", "after", "limit")},
 		{
 			Path: "/v1/topics/{topic}", Permission: "admin on $topics, or erase on the topic to delete it", Methods: map[string]Handler{http.MethodGet: a.get, http.MethodDelete: a.delete},
 			Options: map[string]Options{http.MethodGet: {}, http.MethodDelete: {}}, authorize: authorizeTopic,
@@ -61,6 +70,20 @@ func (a topicsAPI) list(w http.ResponseWriter, r *http.Request) error {
 	if list.Topics == nil {
 		list.Topics = []protocol.TopicInfo{}
 	}
+	return WriteAnswer(w, list, err)
+}
+
+// usage answers GET /v1/usage?prefix=&after=&limit=.
+func (a topicsAPI) usage(w http.ResponseWriter, r *http.Request) error {
+	t, ok := a.Topics.(usageTopics)
+	if !ok {
+		return protocol.NoSuchRoute.Errorf("this server does not report usage")
+	}
+	q, limit, err := ParsePage(r)
+	if err != nil {
+		return err
+	}
+	list, err := t.Usage(r.Context(), q.Get("prefix"), q.Get("after"), limit)
 	return WriteAnswer(w, list, err)
 }
 

@@ -47,11 +47,11 @@ export async function withToken(request) {
   }
 }
 
-/** Asks the API and returns the JSON of its answer. @param {string} path @param {{method?: string, body?: unknown, signal?: AbortSignal}} [options] */
-export function api(path, { method = "GET", body, signal } = {}) {
+/** Asks the API and returns the JSON of its answer. @param {string} path @param {{method?: string, body?: unknown, signal?: AbortSignal, timeoutMs?: number}} [options] */
+export function api(path, { method = "GET", body, signal, timeoutMs } = {}) {
   const json = body === undefined ? {} : { body: JSON.stringify(body), headers: { "Content-Type": "application/json" } };
   return withToken(async () => {
-    const text = await (await client.request(path, { method, signal, ...json }, method === "GET" ? undefined : ACTION_MS)).text();
+    const text = await (await client.request(path, { method, signal, ...json }, method === "GET" ? timeoutMs : ACTION_MS)).text();
     return text ? JSON.parse(text) : null;
   });
 }

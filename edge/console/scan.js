@@ -2,8 +2,10 @@
 import { api } from "./page.js";
 
 const MAX_REQUESTS = 10; // per scan
+/** @type {Record<"topics"|"usage"|"connections"|"webhooks"|"consumers", {key: string, pageSize: number, timeoutMs?: number}>} */
 const LISTS = {
   topics: { key: "topic", pageSize: 1000 },
+  usage: { key: "name", pageSize: 1000, timeoutMs: 55000 }, // the node gives up after 50 s
   connections: { key: "id", pageSize: 1000 },
   webhooks: { key: "id", pageSize: 100 }, // the node queries its peers for each one
   consumers: { key: "name", pageSize: 100 },
@@ -16,10 +18,10 @@ const LISTS = {
  * @returns {Promise<{items: any[], next?: string, total?: number, missing?: string[]}>}
  */
 export async function scan(list, query, matches, limit, signal) {
-  const { key, pageSize } = LISTS[list], params = new URLSearchParams(query), items = [];
+  const { key, pageSize, timeoutMs } = LISTS[list], params = new URLSearchParams(query), items = [];
   for (let requests = 1; ; requests++) {
     params.set("limit", String(requests === 1 ? Math.min(2 * limit, pageSize) : pageSize));
-    const page = await api(`/v1/${list}?${params}`, { signal });
+    const page = await api(`/v1/${list}?${params}`, { signal, timeoutMs });
     items.push(...page[list].filter(matches));
     if (items.length > limit) return { ...page, items: items.slice(0, limit), next: items[limit - 1][key] };
     if (!page.next || requests === MAX_REQUESTS) return { ...page, items };

@@ -23,6 +23,7 @@ export function listTopics(main, query, signal) {
   const form = h("form.bar", { role: "search", onsubmit: (/** @type {Event} */ e) => e.preventDefault(), oninput: () => { clearTimeout(debounce); debounce = setTimeout(search, DEBOUNCE_MS); } },
     field({ name: "prefix", label: "Prefix ($ for system)", value: query.get("prefix") ?? "", type: "search", placeholder: "orders." }),
     field({ name: "sort", label: "Sort by", value: query.get("sort") ?? "", options: ORDERS }),
+    h("a.button", { href: "#/topics?view=usage" }, "Usage by prefix"),
     h("a.button", { href: "#/topics/**" }, "Tail all topics"));
   const load = async () => {
     const asked = query, prefix = query.get("prefix"), sort = query.get("sort"), limit = rowLimit(query);

@@ -1,13 +1,15 @@
-// Topics: the list, and one topic with its events.
+// Topics: the list, their usage, and one topic with its events.
 import { api, ask, badge, button, bytes, count, facts, h, notify, number, put, repeat } from "./page.js";
 import { publish } from "./live.js";
 import { describeLimits, editPolicy } from "./policies.js";
 import { scheduledSection } from "./scheduled.js";
 import { tailSection } from "./tailview.js";
 import { listTopics } from "./topiclist.js";
+import { showUsage } from "./usage.js";
 
 export function show(main, { item, query, signal }) {
-  return item ? showTopic(main, item, query, signal) : listTopics(main, query, signal);
+  if (item) return showTopic(main, item, query, signal);
+  return query.get("view") === "usage" ? showUsage(main, query, signal) : listTopics(main, query, signal);
 }
 
 /** Shows a topic, or what can be done with a pattern such as orders.*. */

@@ -55,6 +55,7 @@ func (u *consoleUser) usesAll(victim *harness.Process, admin, reader string) []s
 	u.t.Helper()
 	u.usesHeader(admin)
 	u.usesTopics()
+	u.usesUsage()
 	u.listsScheduledEvents()
 	u.usesEvents()
 	u.usesTail()

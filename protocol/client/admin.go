@@ -30,6 +30,18 @@ func (a *Admin) Topics(ctx context.Context, prefix, after string, limit int) (pr
 	return getJSON[protocol.TopicList](ctx, a.client, "/v1/topics?"+q.Encode())
 }
 
+// Usage adds up the topics that begin with prefix, in rows by their next segment: at most limit of those that come after
+// another row. A limit of 0 means the server's default. A page can be shorter although more rows follow, so continue until
+// its Next is empty. The server visits each topic, which can take seconds.
+func (a *Admin) Usage(ctx context.Context, prefix, after string, limit int) (protocol.UsageList, error) {
+	path := withStale(ctx, "/v1/usage?"+pageQuery(after, limit, "prefix", prefix).Encode())
+	list, err := askJSON[protocol.UsageList](ctx, a.client, request{method: http.MethodGet, path: path, wait: usageWait})
+	if protocol.CodeOf(err) == protocol.NoSuchRoute {
+		err = protocol.UpgradePending.Errorf("%s is too old to report usage; upgrade it", a.client.Server())
+	}
+	return list, err
+}
+
 // Topic describes a topic.
 func (a *Admin) Topic(ctx context.Context, name string) (protocol.TopicInfo, error) {
 	return getJSON[protocol.TopicInfo](ctx, a.client, "/v1/topics/"+url.PathEscape(name))

@@ -18,6 +18,7 @@ const (
 	defaultPollEvery = time.Second      // SubscribeOptions.PollEvery
 
 	longestTimeout = 15 * time.Second     // for an answer; Options.Timeout grows up to it
+	usageWait      = 40 * time.Second     // more for a page of usage, which a server gives up after 50 s
 	timePerByte    = 4 * time.Microsecond // more for a request's body: 2 Mbit/s
 	longestPoll    = 55 * time.Second     // that a server may hold back an answer
 	presenceEvery  = 5 * time.Second      // a client that long polls asks who is there

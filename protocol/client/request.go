@@ -68,6 +68,9 @@ func (c *Client) askAll(ctx context.Context, r request) (body []byte, err error)
 	limits := []time.Duration{longestTimeout}
 	if len(c.servers) > 1 {
 		switch {
+		case r.wait > 0:
+			// A server that hangs could not be told from one that works.
+			_, _ = c.askAll(ctx, request{method: http.MethodGet, path: "/livez"})
 		case r.method == http.MethodGet:
 			limits = []time.Duration{c.options.Timeout, longestTimeout}
 		case !c.reached.Load():
@@ -79,7 +82,7 @@ func (c *Client) askAll(ctx context.Context, r request) (body []byte, err error)
 	for _, limit := range limits {
 		for range c.servers {
 			server := c.Server()
-			if body, err = c.askRenewing(ctx, limit, server, r); err == nil || final(err) {
+			if body, err = c.askRenewing(ctx, limit+r.wait, server, r); err == nil || final(err) {
 				return body, err
 			}
 			if last == nil || r.saysMore(err, last) {

@@ -19,6 +19,7 @@ const (
 	Compare       uint8 = 16 // how many retained events the calling replica lacks
 	RemovedEvents uint8 = 17 // up to where topics have lost their events, on a partition's leader
 	Pending       uint8 = 18 // a page of a partition's scheduled events, on its leader
+	Usage         uint8 = 19 // a step of adding up a partition's topics by prefix
 
 	// Package presence.
 	Tally   uint8 = 190 // how many members a node has in each topic

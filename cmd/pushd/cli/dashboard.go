@@ -35,6 +35,7 @@ var dashboardRows = []struct {
 		{"Delivered", "ops", []line{{`sum by (encoding) (rate(pushd_event_delivered_total{SEL}[1m]))`, "{{encoding}}"}}},
 		{"Publish latency", "s", quantiles("pushd_publish_duration_seconds")},
 		{"Queued publishes", "short", []line{{`pushd_publish_queue{SEL}`, "{{instance}}"}}},
+		{"Topics", "short", []line{{`pushd_replica_topics{SEL}`, "{{instance}}"}}},
 		{"Scheduled events", "short", []line{{`max by (partition) (pushd_scheduled_events{SEL})`, "partition {{partition}}"}}},
 		{"Lateness of scheduled events", "s", []line{{`min by (partition) (pushd_scheduled_lateness_seconds{SEL})`, "partition {{partition}}"}}},
 	}},

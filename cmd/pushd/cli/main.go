@@ -119,7 +119,7 @@ func newApp(in io.Reader, out, talk io.Writer) *cli.App {
 				topicsCommand(), presenceCommand(), policiesCommand(), webhooksCommand(), sourcesCommand(), consumersCommand(), consumeCommand(), devicesCommand(), relayCommand()),
 			group("Run a cluster", agentCommand(), configCommand(), generateCommand(), clusterCommand(), membersCommand("nodes"), partitionsCommand(), snapshotCommand()),
 			group("Secure a cluster", tokenCommand(), keygenCommand(), keyringCommand(), tlsCommand()),
-			group("Troubleshoot", usersCommand(), rejectionsCommand(), connectionsCommand(), checkCommand(), debugCommand(), benchCommand()),
+			group("Troubleshoot", usersCommand(), usageCommand(), rejectionsCommand(), connectionsCommand(), checkCommand(), debugCommand(), benchCommand()),
 		),
 	}
 	fitHelpToTerminals()

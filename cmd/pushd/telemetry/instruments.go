@@ -85,6 +85,7 @@ var instruments = []instrument{
 	gauge("pushd.split.target", "{partition}", "Partition count of the split in progress, until its replicas are spread; otherwise 0.", func(r *Reading) int { return r.Cluster.SplitTarget }),
 	gauge("pushd.split.moves_left", "{replica}", "Replica moves that remain after a split.", func(r *Reading) int { return r.Cluster.MovesLeft }),
 	gauge("pushd.replica.stored", "By", "Bytes in the event segments of this node's replicas.", func(r *Reading) int64 { return r.Cluster.StoredBytes }),
+	gauge("pushd.replica.topics", "{topic}", "Topics in the memory of this node's replicas, including empty and recently deleted ones.", func(r *Reading) int { return r.Broker.Topics }),
 	gauge("pushd.replica.catching_up", "{replica}", "Replicas on this node that have not caught up since it started.", func(r *Reading) int { return r.Cluster.CatchingUp }),
 	gauge("pushd.replica.lag", "s", "Replication lag of the slowest follower of any partition led by this node.", func(r *Reading) float64 { return r.Cluster.Lag.Seconds() }),
 	counter("pushd.leader.changes", "{change}", "Leader elections won by this node, for partitions and the catalog.", func(r *Reading) uint64 { return r.Store.Leaderships }),
