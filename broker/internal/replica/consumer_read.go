@@ -116,7 +116,7 @@ func (p *Replica) Lag(s *consumer.State, selectors []protocol.Selector) (events 
 // there are many.
 func (p *Replica) countMatching(selectors []protocol.Selector, after, upTo uint64) (events uint64) {
 	cut := map[string]struct{}{}
-	p.eachRetaining(selectors, func(t *topics.Topic) {
+	p.eachRetaining(selectors, after, func(t *topics.Topic) {
 		switch {
 		case !t.Exists() || t.Events() == 0 || t.LastPosition <= after:
 		case t.LastPosition <= upTo && (t.Events() == 1 || after <= t.RetainedAfter()):

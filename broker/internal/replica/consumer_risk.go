@@ -8,29 +8,41 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/consumer"
+	"github.com/pushd/pushd/broker/matching"
 	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/retention"
 )
 
 // RetentionRisk describes a retention limit or a bound that a consumer's backlog approaches, and returns "" if there is none.
+// Of several topics it names the first by name, so that all replicas say the same.
 func (p *Replica) RetentionRisk(id string, s *consumer.State, selectors []protocol.Selector, policies *catalog.Catalog) (risk string) {
 	if topic := p.overdueTopic(id); topic != "" {
 		return fmt.Sprintf("its topics refuse publishes: the oldest unfinished event of %s is over a day old while disk space is low", topic)
 	}
-	open := p.oldestOpen(s)
-	p.eachRetaining(selectors, func(t *topics.Topic) {
+	open, atRisk := p.oldestOpen(s), ""
+	examine := func(t *topics.Topic) {
 		after := s.Floor
 		if position, ok := open[t.Name]; ok {
 			after = position - 1
 		}
-		if after = max(after, t.RetainedAfter()); risk != "" || !t.Exists() || t.Events() == 0 || t.LastPosition <= after {
+		if after = max(after, t.RetainedAfter()); risk != "" && t.Name >= atRisk || !t.Exists() || t.Events() == 0 || t.LastPosition <= after {
 			return
 		}
 		if oldest := p.nextPosition(t, after); oldest != 0 && (s.Until == 0 || oldest <= s.Until) {
-			risk = p.riskFor(id, t, oldest, policies)
+			if found := p.riskFor(id, t, oldest, policies); found != "" {
+				risk, atRisk = found, t.Name
+			}
 		}
-	})
+	}
+	for name := range open {
+		p.view(func() {
+			if t := p.topics.Find(name); t != nil && matching.Covers(selectors, name) {
+				examine(t)
+			}
+		})
+	}
+	p.eachRetaining(selectors, s.Floor, examine)
 	return risk
 }
 

@@ -151,7 +151,7 @@ func (p *Replica) lastEvents(selectors []protocol.Selector, ended, n uint64) Sta
 	p.searching.Lock()
 	defer p.searching.Unlock()
 	out := StartPoint{Position: ended, Limits: Start{Began: ended}}
-	p.eachRetaining(selectors, func(t *topics.Topic) {
+	p.eachRetaining(selectors, 0, func(t *topics.Topic) {
 		if _, position, ok := p.firstOfLast(t, n, ended); ok {
 			out.Position = min(out.Position, position-1)
 		}

@@ -49,9 +49,17 @@ func (p *Replica) eachMatching(selectors []protocol.Selector, f func(*topics.Top
 	})
 }
 
-// eachRetaining is eachMatching, but may skip topics without events.
-func (p *Replica) eachRetaining(selectors []protocol.Selector, f func(*topics.Topic)) {
+// eachRetaining is eachMatching in any order, but may skip the topics that retain no event after a position. It costs about
+// the lesser of the topics that the patterns may cover, and of those that have stored an event since. If the replica
+// restores a snapshot meanwhile, it can visit a topic twice.
+func (p *Replica) eachRetaining(selectors []protocol.Selector, after uint64, f func(*topics.Topic)) {
 	p.eachSelected(selectors, f, func(prefix string, visit func(*topics.Topic)) {
+		recent, bySlot := topics.Recent{Prefix: prefix, After: after}, false
+		p.view(func() { bySlot = p.topics.PrefersSlots(recent) })
+		if bySlot {
+			p.eachBySlot(recent, visit)
+			return
+		}
 		for from, more := "", true; more; more = from != "" {
 			p.view(func() {
 				from = p.topics.EachRetaining(prefix, from, scanTopics, func(t *topics.Topic) {
@@ -61,6 +69,22 @@ func (p *Replica) eachRetaining(selectors []protocol.Selector, f func(*topics.To
 			})
 		}
 	})
+}
+
+// eachBySlot visits one chunk of topics under each lock.
+func (p *Replica) eachBySlot(recent topics.Recent, visit func(*topics.Topic)) {
+	var table *topics.Table
+	for slot, more := uint32(0), true; more; {
+		p.view(func() {
+			if table != p.topics { // a restored state has other slots
+				table, slot = p.topics, 0
+			}
+			slot, more = table.EachRecent(recent, slot, func(t *topics.Topic) {
+				slot = t.Slot
+				visit(t)
+			})
+		})
+	}
 }
 
 // eachSelected calls f with the named topics, and with those of the patterns that below finds.

@@ -66,7 +66,7 @@ func (plan *trimPlan) limitDeadLetters() {
 	rules, sizes := plan.p.Space().Rules, map[string]uint64{}
 	if rules.Level > space.Ample {
 		all, _ := protocol.ParseSelector(protocol.WebhookDeadPrefix + "*") // a constant
-		plan.p.eachRetaining([]protocol.Selector{all}, func(t *topics.Topic) {
+		plan.p.eachRetaining([]protocol.Selector{all}, 0, func(t *topics.Topic) {
 			if plan.logged.yieldsDeadLetters(t.Name) {
 				sizes[t.Name] = t.Bytes
 			}
