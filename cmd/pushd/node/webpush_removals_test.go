@@ -122,8 +122,12 @@ func TestAnErasureReachesAFinishedRetryOnDisk(t *testing.T) {
 	for _, expired := range []bool{false, true} {
 		t.Run(fmt.Sprint("expired=", expired), func(t *testing.T) {
 			inPushWorld(t, 1, func(w *pushWorld) {
+				splitTo(w.sim, 4)
+				time.Sleep(2 * time.Minute) // for the pass that follows a split
 				epoch := w.failOnce("1", "ann")
-				w.notify("other", strings.Repeat("x", 100_000), "")
+				for i := range 12 { // so that the retry's segment stays
+					w.notify(fmt.Sprint("other.", i), strings.Repeat("x", 10_000), "")
+				}
 				w.finish(time.Minute)
 				if expired {
 					w.must(http.MethodPut, "/v1/policies/$webpush.retry.**", `{"max_age":"10s"}`)
