@@ -63,23 +63,23 @@ func (s *outboxSite) testFrameworkTable(t *testing.T) {
 }
 
 func (s *outboxSite) testCancelingTriggers(t *testing.T) {
-	conn := createOutbox(t, s.db.URL, "guarded")
-	postgres.Exec(t, conn, `CREATE FUNCTION guard() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN
-			IF OLD.topic = 'archived' THEN UPDATE guarded SET error = 'archived' WHERE seq = OLD.seq; END IF;
+	conn := createOutbox(t, s.db.URL, "triggered")
+	postgres.Exec(t, conn, `CREATE FUNCTION cancel_change() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN
+			IF OLD.topic = 'archived' THEN UPDATE triggered SET error = 'archived' WHERE seq = OLD.seq; END IF;
 			RETURN NULL;
 		END$$;
-		CREATE TRIGGER guard BEFORE DELETE ON guarded FOR EACH ROW EXECUTE FUNCTION guard();
-		INSERT INTO guarded (topic, data) SELECT 'guarded', '0' FROM generate_series(1, 4100);
-		INSERT INTO guarded (topic, data) VALUES ('archived', '1')`)
-	r := startRelay(t, s.servers, "--database", s.db.URL, "--table", "guarded")
+		CREATE TRIGGER kept BEFORE DELETE ON triggered FOR EACH ROW EXECUTE FUNCTION cancel_change();
+		INSERT INTO triggered (topic, data) SELECT 'triggered', '0' FROM generate_series(1, 4100);
+		INSERT INTO triggered (topic, data) VALUES ('archived', '1')`)
+	r := startRelay(t, s.servers, "--database", s.db.URL, "--table", "triggered")
 	r.awaitMetric("rejected_total", 4100)
 	r.awaitMetric("published_total", 1)
 	s.wantData(t, "archived", "1")
-	got := postgres.QueryValue[string](t, conn, `SELECT string_agg(DISTINCT left(coalesce(error, 'none'), 8), ' ') FROM guarded`)
+	got := postgres.QueryValue[string](t, conn, `SELECT string_agg(DISTINCT left(coalesce(error, 'none'), 8), ' ') FROM triggered`)
 	if published := r.metric("published_total"); got != "archived conflict" || published != 1 {
 		t.Errorf("got the errors %q and %v published rows, want the trigger's own for one row, and conflict", got, published)
 	}
-	postgres.Exec(t, conn, `CREATE TRIGGER frozen BEFORE UPDATE ON guarded FOR EACH ROW EXECUTE FUNCTION guard();
-		INSERT INTO guarded (topic, data) VALUES ('frozen', '1')`)
+	postgres.Exec(t, conn, `CREATE TRIGGER frozen BEFORE UPDATE ON triggered FOR EACH ROW EXECUTE FUNCTION cancel_change();
+		INSERT INTO triggered (topic, data) VALUES ('frozen', '1')`)
 	r.awaitMetric("errors_total", 1)
 }
