@@ -112,3 +112,25 @@ func TestStatesAboveTheBudgetLoadAndLoseNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestAQuietWebhookPassesMoreBadEventsThanItsShare(t *testing.T) {
+	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+		c.engine.Probe().SetMemoryLimit(8 << 20)
+		c.network.serve("a.example", func(q request) (int, http.Header, error) {
+			if q.body == "bad" {
+				return http.StatusInternalServerError, nil, nil
+			}
+			return http.StatusOK, nil, nil
+		})
+		id := c.create(protocol.WebhookSpec{Topics: []string{"a.*"}}).ID
+		c.publish("a.first", "good")
+		c.addFailing(120, 2000)
+		time.Sleep(2 * time.Minute)
+		for i := range 24 {
+			c.publish(fmt.Sprint("a.", i), "bad")
+		}
+		c.publishMany("a.last", 100)
+		time.Sleep(time.Minute)
+		c.wantLag(id, 24)
+	})
+}

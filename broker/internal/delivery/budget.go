@@ -16,12 +16,13 @@ func openEventsWithin(memoryLimit int64) int {
 	return int(max(1, min(memoryLimit/openEventsPart/openEventBytes, math.MaxInt32/2)))
 }
 
-// works reports whether a webhook has delivered an event lately, or a consumer's workers have asked for some.
+// works reports whether a webhook has delivered events and has not been failing for long, or a consumer's workers have asked
+// for some lately.
 func (e *endpoint) works(now time.Time) bool {
 	if e.pull != nil {
 		return e.pull.inDemand() || time.Since(e.pull.lastTake) < workingFor
 	}
-	return now.Sub(e.LastGood) < workingFor
+	return !e.LastGood.IsZero() && (e.Failing == 0 || now.Sub(time.UnixMilli(e.Failing)) < workingFor)
 }
 
 // useRoom lets a reader continue if others have left it room in the budget. d.mu is held.
