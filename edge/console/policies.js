@@ -1,6 +1,6 @@
 // The policies page, and the dialogs that change a policy without lowering a limit that the user did not name.
 import { api, ask, button, bytes, h, notify, number, put, repeat, table } from "./page.js";
-import { DEFAULTS, LIMITS, UNLIMITED, defaultsOf, endsRejecting, inherit, limitOf, loweredByDeleting } from "./retention.js";
+import { DEFAULTS, LIMITS, UNLIMITED, defaultsOf, endsRejecting, inherit, limitOf, loweredByDeleting, overrides } from "./retention.js";
 
 /** @import { Limit, Policy } from "./retention.js" */
 
@@ -45,12 +45,17 @@ export function describeLimits(policy) {
 
 /** Opens the dialog that creates or changes a policy. @param {string} pattern "" asks for one */
 export async function editPolicy(pattern) {
-  const current = pattern ? inherit(await listPolicies(), pattern) : undefined;
+  const policies = await listPolicies(), current = pattern ? inherit(policies, pattern) : undefined;
+  const warnings = h("div", { role: "status" });
+  const warn = (/** @type {string} */ entered) => put(warnings, overrides(policies, entered).map((o) => h("p.finding.warn", {},
+    `This policy does not apply to ${o.topics}, because the policy for ${o.pattern} takes precedence. To change those topics, add a policy for ${o.topics}.`)));
+  const onPattern = (/** @type {{target: HTMLInputElement}} */ { target }) => warn(target.value.trim());
+  if (pattern) warn(pattern);
   const saved = await ask({
     title: current ? `Policy for ${pattern}` : "Add policy", action: "Save",
-    text: "An empty field keeps the limit in force. Lowering a limit permanently deletes the events beyond it.",
+    text: ["An empty field keeps the limit in force. Lowering a limit permanently deletes the events beyond it.", warnings],
     fields: [
-      ...(current ? [] : [{ name: "pattern", label: "Topic or pattern", required: true, placeholder: "orders.**" }]),
+      ...(current ? [] : [{ name: "pattern", label: "Topic or pattern", required: true, placeholder: "orders.**", oninput: onPattern }]),
       ...LIMITS.map((name) => ({ name, label: LABELS[name], hint: `${current ? `Currently ${formatLimit(current, name)}. ` : ""}Examples: ${EXAMPLES[name]}, unlimited, default` })),
       { name: "presence", label: "Presence", options: [["", current ? `unchanged (${current.presence || DEFAULTS.presence})` : "unchanged"], "on", "off", "log"] },
       {

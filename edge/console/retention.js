@@ -52,18 +52,44 @@ export function endsRejecting(policies, pattern) {
   return inherit(policies, pattern).when_full === "reject" && governing(policies.filter((p) => p.pattern !== pattern), pattern).some(drops);
 }
 
+/**
+ * Lists the policies that take precedence on some topics of a pattern without lying inside it, each with the pattern of those topics.
+ * @param {Policy[]} policies in the API's order @param {string} pattern
+ */
+export function overrides(policies, pattern) {
+  const earlier = policies.map((p) => p.pattern ?? "").filter((other) => precedes(other, pattern));
+  return earlier.flatMap((other, i) => {
+    if (relate(other, pattern) === "disjoint") return [];
+    const topics = intersect(other, pattern);
+    return topics === other || earlier.slice(0, i).some((third) => relate(third, topics) === "covers") ? [] : [{ pattern: other, topics }];
+  });
+}
+
+/** Returns the pattern of the topics that two overlapping patterns share. @param {string} a @param {string} b */
+function intersect(a, b) {
+  const left = a.split("."), right = b.split("."), common = [];
+  for (const [i, segment] of left.entries()) {
+    if (segment === "**" || right[i] === "**") return [...common, ...(segment === "**" ? right : left).slice(i)].join(".");
+    common.push(segment === "*" ? right[i] : segment);
+  }
+  return common.join(".");
+}
+
 /** The policies in force for the topics that pattern would govern. The last covers them all. @param {Policy[]} policies @param {string} pattern @returns {Policy[]} */
 function governing(policies, pattern) {
   const found = [];
   for (const policy of policies) {
-    const other = policy.pattern ?? "", lead = rank(other) - rank(pattern);
-    if (lead > 0 || (lead === 0 && other < pattern)) continue;
+    const other = policy.pattern ?? "";
+    if (precedes(other, pattern)) continue;
     const relation = relate(other, pattern);
     if (relation !== "disjoint") found.push(policy);
     if (relation === "covers") return found;
   }
   return [...found, {}];
 }
+
+/** @param {string} a @param {string} b */
+const precedes = (a, b) => rank(a) > rank(b) || (rank(a) === rank(b) && a < b);
 
 /** @param {string} pattern */
 function rank(pattern) {

@@ -22,6 +22,9 @@ func (u *consoleUser) usesPolicies() {
 	wide, narrow := u.node.Name+".audit.**", u.node.Name+".audit.eu.*"
 	u.visits("policies", "Default retention: 24h, 10,000 events, 64 MiB")
 	u.cancels("Add policy…")
+	u.warnsOfAnOverride()
+	u.asks(http.MethodDelete, "/v1/policies/t.*.orders.*", "")
+	u.presses("Cancel")
 	u.presses("Add policy…")
 	u.fills("Topic or pattern", wide)
 	u.fills("Max age", "soon")
@@ -96,14 +99,48 @@ func TestTheConsoleInheritsLimitsLikeTheCLI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got []protocol.Policy
-	output := u.run(fmt.Sprintf(`import("./retention.js").then(({ inherit }) => JSON.stringify(%s.map((s) => inherit(s.Policies, s.Pattern))))`, input))
+	var got []struct {
+		Inherited protocol.Policy
+		Overrides []retention.Override
+	}
+	output := u.run(fmt.Sprintf(`import("./retention.js").then(({ inherit, overrides }) =>
+	JSON.stringify(%s.map((s) => ({ inherited: inherit(s.Policies, s.Pattern), overrides: overrides(s.Policies, s.Pattern) }))))`, input))
 	if err := json.Unmarshal([]byte(output), &got); err != nil {
 		t.Fatal(err)
 	}
 	for i, s := range samples {
-		if want := retention.Inherit(s.Policies, s.Pattern); got[i] != want {
-			t.Fatalf("%+v: got %+v, want %+v", s, got[i], want)
+		if want := retention.Inherit(s.Policies, s.Pattern); got[i].Inherited != want {
+			t.Fatalf("%+v: got %+v, want %+v", s, got[i].Inherited, want)
+		}
+		if want := retention.Overrides(s.Policies, s.Pattern); !slices.Equal(got[i].Overrides, want) {
+			t.Fatalf("%+v: got the overrides %+v, want %+v", s, got[i].Overrides, want)
 		}
 	}
+}
+
+func TestTheConsoleWarnsOfAPolicyThatLosesToAnother(t *testing.T) {
+	t.Parallel()
+	b, node := browser.Start(t), harness.StartNode(t, "n1")
+	u := openConsole(t, b, node, node)
+	u.warnsOfAnOverride()
+	u.photographs("override")
+	for _, width := range []int{390, 1280} {
+		u.resizes(width)
+		u.wantFit()
+	}
+	u.fills("Max age", "1m")
+	u.presses("Save", "Saved t.umbrella.**")
+	u.cancels("Edit t.umbrella.**", "does not apply to t.umbrella.orders.*")
+}
+
+// warnsOfAnOverride leaves a dialog open, with a pattern that loses to another one.
+func (u *consoleUser) warnsOfAnOverride() {
+	u.t.Helper()
+	u.asks(http.MethodPut, "/v1/policies/t.*.orders.*", `{"max_age":"30d"}`)
+	u.visits("policies")
+	u.presses("Add policy…")
+	u.fills("Topic or pattern", "t.umbrella.orders.*")
+	u.shows("dialog [role=status]", "")
+	u.fills("Topic or pattern", "t.umbrella.**")
+	u.sees("does not apply to t.umbrella.orders.*, because the policy for t.*.orders.* takes precedence")
 }

@@ -2,6 +2,7 @@ package retention
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/pushd/pushd/protocol"
@@ -68,6 +69,29 @@ func Inherit(policies []protocol.Policy, pattern string) protocol.Policy {
 	return inherited
 }
 
+// Override is a policy that takes precedence on some topics of another pattern, although it is not narrower.
+type Override struct {
+	Pattern string // of that policy
+	Topics  string // the pattern of the topics in both; a policy for it takes precedence over both
+}
+
+// Overrides lists the policies that a policy for pattern loses to on some of its topics. It leaves out those that lie
+// inside the pattern, which are meant as exceptions, and those whose common topics a third policy governs. policies must be
+// ordered by [Compare].
+func Overrides(policies []protocol.Policy, pattern string) (list []Override) {
+	for i, p := range policies {
+		if Compare(p.Pattern, pattern) >= 0 {
+			break
+		}
+		common := intersect(p.Pattern, pattern)
+		governs := func(earlier protocol.Policy) bool { return covers(earlier.Pattern, common) }
+		if common != "" && common != p.Pattern && !slices.ContainsFunc(policies[:i], governs) {
+			list = append(list, Override{p.Pattern, common})
+		}
+	}
+	return list
+}
+
 func covers(wide, narrow string) bool {
 	w, _ := protocol.ParseSelector(wide) // an invalid selector matches nothing
 	n, _ := protocol.ParseSelector(narrow)
@@ -75,20 +99,28 @@ func covers(wide, narrow string) bool {
 }
 
 // overlap reports whether some topic matches both patterns.
-func overlap(a, b string) bool {
+func overlap(a, b string) bool { return intersect(a, b) != "" }
+
+// intersect returns the pattern of the topics that match both patterns, "" if there are none.
+func intersect(a, b string) string {
 	if protocol.IsSystemTopic(a) != protocol.IsSystemTopic(b) {
-		return false
+		return ""
 	}
-	for {
+	for common := ""; ; common += "." {
 		x, restA, moreA := strings.Cut(a, ".")
 		y, restB, moreB := strings.Cut(b, ".")
 		switch {
-		case x == "**" || y == "**":
-			return true
-		case x != y && x != "*" && y != "*":
-			return false
-		case !moreA || !moreB:
-			return moreA == moreB
+		case x == "**":
+			return common + b
+		case y == "**":
+			return common + a
+		case x != y && x != "*" && y != "*" || moreA != moreB:
+			return ""
+		case x == "*":
+			x = y
+		}
+		if common += x; !moreA {
+			return common
 		}
 		a, b = restA, restB
 	}

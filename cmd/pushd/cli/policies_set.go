@@ -28,6 +28,9 @@ func setPolicy(c *cli.Context, cl *client.Client, p *printer, pattern string) er
 		return err
 	}
 	r := newPolicyChange(c.Context, cl, pattern, all.Policies)
+	for _, o := range retention.Overrides(all.Policies, pattern) {
+		warnf(c, "this policy does not apply to %s, because the policy for %s takes precedence; to change those topics, set a policy for '%s'", o.Topics, o.Pattern, o.Topics)
+	}
 	if change.WhenFull == "" && r.endsHold(inForce, policy) {
 		holding := policy
 		holding.WhenFull = protocol.WhenFullReject
