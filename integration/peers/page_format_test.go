@@ -92,7 +92,7 @@ func TestEachComparedServerHasAColumnOfRatios(t *testing.T) {
 }
 
 func TestThePageNamesTheMachinesOfTheRuns(t *testing.T) {
-	if want := environmentMarkdown(t, rowsOf(t, notes, runsSection)[1:]); !strings.Contains(readFile(t, page), want) {
+	if want := environmentMarkdown(t, runsOfPage(t)); !strings.Contains(readFile(t, page), want) {
 		t.Errorf("%s does not have\n%s", page, want)
 	}
 }

@@ -28,6 +28,12 @@ func rowsOf(b testing.TB, file, section string) [][]string {
 	return nil
 }
 
+// runsOfPage returns the runs of the tables that stand in the page.
+func runsOfPage(b testing.TB) [][]string {
+	b.Helper()
+	return slices.DeleteFunc(rowsOf(b, notes, runsSection)[1:], func(run []string) bool { return fileOf(b, run[0]) != page })
+}
+
 // storeNotes replaces the rows of one key in a table of the notes.
 func storeNotes(b testing.TB, section, key string, rows ...[]string) {
 	b.Helper()

@@ -66,7 +66,7 @@ func storeSection(b testing.TB, name, markdown string) {
 	b.Helper()
 	replaceSection(b, fileOf(b, name), name, markdown)
 	storeNotes(b, runsSection, name, []string{time.Now().UTC().Format(dateLayout), machine()})
-	replaceSection(b, page, "environment", environmentMarkdown(b, rowsOf(b, notes, runsSection)[1:]))
+	replaceSection(b, page, "environment", environmentMarkdown(b, runsOfPage(b)))
 	tables := readTables(readFile(b, page))
 	replaceSection(b, readme, headlinesSection, headlinesMarkdown(tables))
 	writeFile(b, picture, draw(tables))
