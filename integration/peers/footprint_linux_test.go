@@ -11,6 +11,9 @@ func BenchmarkFootprint(b *testing.B) {
 	defer letHalt()()
 	b.Run("node", measureNodeFootprint)
 	b.Run("buffers", measureBufferCosts)
+	b.Run("topics", measureIdleTopics)
+	b.Run("queries", measureTopicQueries)
+	b.Run("publishes", measureTopicPublishes)
 	b.Run("small", measureSmallMachines)
 	b.Run("ramp", rampSmallMachines)
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"runtime"
 	"strconv"
 	"testing"
 	"time"
@@ -45,7 +46,11 @@ func serveJetStream(config string) int {
 		return 1
 	}
 	go s.Start()
-	if lines := bufio.NewScanner(os.Stdin); lines.Scan() && lines.Text() == lameDuck {
+	lines := bufio.NewScanner(os.Stdin)
+	for lines.Scan() && lines.Text() == liveHeap {
+		printLiveHeap()
+	}
+	if lines.Text() == lameDuck {
 		s.LameDuckShutdown()
 	}
 	s.Shutdown()
@@ -74,6 +79,17 @@ func (n jetStreamNode) options() *natsserver.Options {
 
 // lameDuck is the line upon which a server hands its leaders over and stops.
 const lameDuck = "lame duck"
+
+// liveHeap is the line upon which a server prints the bytes of its heap after a collection.
+const liveHeap = "live heap"
+
+func printLiveHeap() {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // pooled buffers last for two collections
+	runtime.ReadMemStats(&m)
+	fmt.Println(m.HeapAlloc)
+}
 
 func hostPort(addr string) (string, int) {
 	host, port, _ := net.SplitHostPort(addr)

@@ -37,6 +37,16 @@ func (a *agent) liveMiB(b *testing.B) float64 {
 	return bytes / mebibyte
 }
 
+// jetStreamHeapMiB is [agent.liveMiB] for a JetStream server.
+func (p *process) jetStreamHeapMiB(b *testing.B) float64 {
+	var bytes float64
+	_, err := fmt.Fprintln(p.stdin, liveHeap)
+	must(b, err)
+	_, err = fmt.Fscanln(p.stdout, &bytes)
+	must(b, err)
+	return bytes / mebibyte
+}
+
 func (a *agent) heapProfile(b *testing.B, query string) (profile []byte) {
 	wait(b, "the heap profile of "+a.name, func() (err error) {
 		profile, _, err = get("http://"+a.addr+"/debug/pprof/heap"+query, "*/*")

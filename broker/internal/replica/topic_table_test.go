@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -45,6 +46,25 @@ func TestATopicWithOneEventTakesLessThan110Bytes(t *testing.T) {
 func BenchmarkTopics(b *testing.B) {
 	for b.Loop() {
 		b.ReportMetric(topicBytes(b, 1_000_000), "B/topic")
+	}
+}
+
+// BenchmarkSnapshotOfTopics measures for how long Apply waits for a snapshot's copy.
+func BenchmarkSnapshotOfTopics(b *testing.B) {
+	for _, n := range []int{33_000, 333_000} {
+		for name, packing := range map[string]topics.Packing{"packed": topics.PackIdle, "loaded": topics.PackNever} {
+			b.Run(fmt.Sprint(n, "/", name), func(b *testing.B) {
+				f := newFixture(b)
+				f.p.replicatedState = newReplicatedState(packing)
+				f.store(n, n, "users.%031d")
+				f.rest()
+				f.store(1000, 1000, "users.%031d")
+				for b.Loop() {
+					_, err := f.p.Snapshot()
+					f.check(err)
+				}
+			})
+		}
 	}
 }
 
