@@ -130,3 +130,11 @@ func TestWalkingPackedTopicsAllocatesNothingForEach(t *testing.T) {
 		}
 	}
 }
+
+func BenchmarkWalkInTheOrderOfNames(b *testing.B) {
+	tt := fill(NewPackingTable(PackIdle), 1_000_000)
+	rest(tt)
+	for b.Loop() {
+		tt.Walk("", func(t *Topic) bool { return t.Name[0] == 'u' })
+	}
+}
