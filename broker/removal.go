@@ -24,16 +24,32 @@ func RemovalOf(ctx context.Context, b *Broker, topic string, epoch, offset uint6
 		}
 		id := routing.PartitionOf(topic)
 		q := topicsQuery{Partitions: []uint16{id}, Name: topic, Erased: true, Among: []uint64{offset}, RemovalIn: &epoch}
-		if b.local(id) != nil {
-			return removalHere(b, q)
+		removal, err := askRemoval(ctx, b, q)
+		if err != nil || removal == (Removal{}) {
+			return removal, err
 		}
-		req, _ := json.Marshal(q) // it always encodes
-		removal, err := askReplicas(ctx, b, id, MethodTopics, req, decodeRemoval)
+		// A replica that lags takes an event of a new epoch for one of the last epoch that it knows.
+		_, err = b.awaitListable(ctx, q.Partitions)
 		if err != nil {
-			return removal, unavailable(err, id)
+			return Removal{}, err
 		}
-		return removal, nil
+		q.Required = b.leaders.Acked.Get(id)
+		return askRemoval(ctx, b, q)
 	})
+}
+
+// askRemoval prefers the replica on this node.
+func askRemoval(ctx context.Context, b *Broker, q topicsQuery) (Removal, error) {
+	id := q.Partitions[0]
+	if b.local(id) != nil {
+		return removalHere(ctx, b, q)
+	}
+	req, _ := json.Marshal(q) // it always encodes
+	removal, err := askReplicas(ctx, b, id, MethodTopics, req, decodeRemoval)
+	if err != nil {
+		return removal, unavailable(err, id)
+	}
+	return removal, nil
 }
 
 // decodeRemoval also reads the list with which an older node responds.
@@ -46,11 +62,11 @@ func decodeRemoval(answer []byte) (r Removal, err error) {
 	return r, err
 }
 
-func removalHere(b *Broker, q topicsQuery) (r Removal, err error) {
+func removalHere(ctx context.Context, b *Broker, q topicsQuery) (r Removal, err error) {
 	id := q.Partitions[0]
-	p := b.local(id)
-	if p == nil {
-		return r, subscriber.NoReplicaError(id)
+	p, err := b.replicaAt(ctx, id, q.Required)
+	if err != nil {
+		return r, err
 	}
 	r.Erased, r.Deleted = p.RemovalOf(q.Name, *q.RemovalIn, q.Among[0])
 	if !r.Erased && !r.Deleted { // the offset is of the current epoch, or a restore has changed that
