@@ -53,7 +53,7 @@ func (p *Replica) RemovalOf(topic string, epoch, offset uint64) (erased, deleted
 	for i, old := range epochs {
 		isLatest := i == len(epochs)-1 && !t.Exists()
 		erased = erased || old.Epoch == epoch && p.recentlyErased.has(epoch, offset)
-		deleted = deleted || old.Reason == protocol.GapDeleted && (isLatest || epoch <= old.LastPosition)
+		deleted = deleted || old.Reason == protocol.GapDeleted && (isLatest || epoch != 0 && epoch <= old.LastPosition)
 	}
 	return erased, deleted
 }
