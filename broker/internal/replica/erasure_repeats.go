@@ -26,7 +26,10 @@ func (p *Replica) mayBeRemoved(q *command.Proposal, position uint64) bool {
 		return p.time-latest.time <= int64(dedupe.Window)
 	}
 	t := p.topics.Find(q.Event.Topic)
-	return t == nil || !t.Retains(position) || p.erased.positions.Has(position)
+	if t == nil || !t.Exists() || position < t.Epoch {
+		return true
+	}
+	return p.erased.positions.Has(position) || p.erased.entries > 0 && !t.Retains(position)
 }
 
 // EndsWithRemoved reports whether the last log entry may have removed content. Erasing the log spares its last entry, so

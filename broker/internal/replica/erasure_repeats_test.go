@@ -69,3 +69,23 @@ func TestAnEventOfAPurgedAndReusedTopicCanBeErased(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDuplicateOfAnExpiredEventStartsAPassOnlyIfItMayBeErased(t *testing.T) {
+	d := newDiskReplica(t)
+	d.catalog.Policies = []protocol.Policy{{Pattern: "a", MaxEvents: 1}}
+	q := command.Proposal{Event: protocol.Event{Topic: "a", ID: "x"}, Named: true}
+	d.submit(q)
+	r := d.p.inTail(d.p.End())
+	d.add("a", "newer")
+	d.add("unrelated", "x")
+	d.remove("unrelated")
+	d.pass(2 * time.Minute)
+	if d.passesAfter(func() { d.submit(q) }) {
+		t.Error("the duplicate has started a pass, although only another topic was deleted")
+	}
+	d.erase(r)
+	d.pass(2 * time.Minute)
+	if !d.passesAfter(func() { d.submit(q) }) {
+		t.Error("the duplicate of an erased event stays in the log")
+	}
+}
