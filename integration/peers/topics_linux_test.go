@@ -108,14 +108,14 @@ func measureTopicQueries(b *testing.B) {
 		withFew := q.listWebhooks()
 		q.node.fillTopics(b, few, n)
 		rows = append(rows, []string{
-			v.name(), withFew, q.listWebhooks(), q.createConsumer(), q.get("/v1/consumers/all"), q.get("/v1/events?topic=users.*&after=-1"),
-			q.getPages("/v1/topics"), q.usage(),
+			v.name(), withFew, q.listWebhooks(), q.get("/v1/events?topic=users.*&after=-1"), q.getPages("/v1/topics"), q.usage(),
+			q.createConsumer(), q.get("/v1/consumers/all"), // last, because the node then measures the backlog in the background
 		})
 		q.node.end()
 	}
 	fmt.Printf("\n%s", markdownTable([]string{
-		"ms of CPU, " + thousands(n) + " topics", "list 10 webhooks, 200 matching topics", "the same, half of all", "create a consumer from earliest", "its status",
-		"a first page from -1", "page through the topics", "usage",
+		"ms of CPU, " + thousands(n) + " topics", "list 10 webhooks, 200 matching topics", "the same, half of all", "a first page from -1",
+		"page through the topics", "usage", "create a consumer from earliest", "its status",
 	}, rows))
 }
 
