@@ -75,7 +75,7 @@ func (m *mapping) rebuild(old *Index) {
 		return slot
 	})
 	if err == nil {
-		file := x.encode(indexInfo{}, names)
+		file := x.encode(indexInfo{}, keysOf(names))
 		x, _, err = parseIndex(file, file)
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"os"
 	"slices"
 
@@ -40,9 +41,11 @@ type indexInfo struct {
 
 // Seal writes the index file of a full segment and returns the new index, which the caller puts in the place of the old
 // one. names holds the topics in the segment by slot, "" for a topic that was forgotten.
-func (s *Segment) Seal(names map[uint32]string) (*Index, error) {
+func (s *Segment) Seal(names map[uint32]string) (*Index, error) { return s.seal(keysOf(names)) }
+
+func (s *Segment) seal(keys map[uint32]topicKey) (*Index, error) {
 	path := IndexPath(s.Path)
-	if err := writeFile(path, s.encode(indexInfo{first: s.First, final: s.Final, size: s.Size, checksum: s.Checksum}, names)); err != nil {
+	if err := writeFile(path, s.encode(indexInfo{first: s.First, final: s.Final, size: s.Size, checksum: s.Checksum}, keys)); err != nil {
 		return nil, err
 	}
 	x, _, err := s.mapIndex(nil)
@@ -94,8 +97,8 @@ func (s *Segment) mapIndex(verified Verified) (x *Index, info indexInfo, err err
 }
 
 // encode writes the index as a file's bytes.
-func (x *Index) encode(info indexInfo, names map[uint32]string) []byte {
-	directory, places := makeDirectory(names)
+func (x *Index) encode(info indexInfo, keys map[uint32]topicKey) []byte {
+	directory, places := makeDirectory(keys)
 	owners := make([]byte, 0, len(x.owners))
 	for i := range x.Len() {
 		owners = binary.LittleEndian.AppendUint32(owners, places[u32(x.owners, i)])
@@ -120,23 +123,34 @@ func (x *Index) encode(info indexInfo, names map[uint32]string) []byte {
 	return b
 }
 
-// makeDirectory lists topics by id, and returns the place of each slot in the list.
-func makeDirectory(names map[uint32]string) (directory []byte, places map[uint32]uint32) {
-	type entry struct {
-		id   TopicID
-		hash uint64
-		slot uint32
+// topicKey is a topic in the directory of an index file. It takes less memory than a name.
+type topicKey struct {
+	id   TopicID
+	hash uint64
+	slot uint32
+}
+
+func keyOf(slot uint32, name string) topicKey {
+	k := topicKey{IDOf(name), xxhash.Sum64String(name), slot}
+	if name == "" { // a forgotten topic: no one looks for it, but its id must be unique
+		binary.LittleEndian.PutUint32(k.id[:], slot)
 	}
-	entries := make([]entry, 0, len(names))
+	return k
+}
+
+func keysOf(names map[uint32]string) map[uint32]topicKey {
+	keys := make(map[uint32]topicKey, len(names))
 	for slot, name := range names {
-		e := entry{IDOf(name), xxhash.Sum64String(name), slot}
-		if name == "" { // a forgotten topic: no one looks for it, but its id must be unique
-			binary.LittleEndian.PutUint32(e.id[:], slot)
-		}
-		entries = append(entries, e)
+		keys[slot] = keyOf(slot, name)
 	}
-	slices.SortFunc(entries, func(a, b entry) int { return bytes.Compare(a.id[:], b.id[:]) })
-	places = make(map[uint32]uint32, len(entries))
+	return keys
+}
+
+// makeDirectory lists topics by id, and returns the place of each slot in the list.
+func makeDirectory(keys map[uint32]topicKey) (directory []byte, places map[uint32]uint32) {
+	entries := slices.AppendSeq(make([]topicKey, 0, len(keys)), maps.Values(keys))
+	slices.SortFunc(entries, func(a, b topicKey) int { return bytes.Compare(a.id[:], b.id[:]) })
+	directory, places = make([]byte, 0, directoryEntry*len(entries)), make(map[uint32]uint32, len(entries))
 	for i, e := range entries {
 		places[e.slot] = uint32(i)
 		directory = binary.LittleEndian.AppendUint64(append(directory, e.id[:]...), e.hash)
