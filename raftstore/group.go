@@ -113,7 +113,7 @@ func (g *Group) newRaft() (r *raft.Raft, err error) {
 		}
 	}()
 	stable := &stableStore{raftLog: g.log, wal: g.store.wal, waiting: &g.storesVote}
-	return raft.NewRaft(g.config(), g.machine, logStore{g.log, g.isFollower}, stable, g.snapshots, g.transport)
+	return raft.NewRaft(g.config(), g.machine, pacedLogStore{logStore{g.log, g.isFollower}, g}, stable, g.snapshots, g.transport)
 }
 
 // incarnate returns the incarnation of the replica. A replica without data gets a new one.
@@ -187,7 +187,7 @@ func (g *Group) config() *raft.Config {
 		ElectionTimeout:    o.HeartbeatTimeout,
 		CommitTimeout:      o.CommitTimeout,
 		LeaderLeaseTimeout: o.HeartbeatTimeout * 4 / 5,
-		MaxAppendEntries:   maxAppendEntries,
+		MaxAppendEntries:   o.appendEntries(),
 		BatchApplyCh:       true,
 		// Snapshots are taken and the log is trimmed by bytes, by the store.
 		TrailingLogs:      math.MaxUint64,

@@ -119,6 +119,7 @@ func (p *groupTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, q
 	if err := p.replica.mayLead(); err != nil {
 		return err
 	}
+	p.replica.topUp(q)
 	if err := p.withholdRemoval(string(id), q); err != nil {
 		return err
 	}
@@ -200,6 +201,7 @@ func parseRequest(f peerFrame, h raft.RPCHeader) (any, error) {
 	case frameAppend:
 		q := &raft.AppendEntriesRequest{RPCHeader: h}
 		err := parseAppend(f.body, q)
+		detachSmall(q.Entries)
 		// hashicorp/raft would commit up to the follower's last entry. But entries after those of this append may come
 		// from an older leader, and may not be on a majority.
 		q.LeaderCommitIndex = min(q.LeaderCommitIndex, q.PrevLogEntry+uint64(len(q.Entries)))

@@ -33,6 +33,10 @@ type Options struct {
 	TransferRate     int64         // bytes per second of all snapshots that this node sends; 0 means 64 MiB
 	MinFree          int64         // with less free bytes, no events are taken; 0 means a tenth of the disk, at most 2 GiB
 
+	// Frugal limits the bytes of the entries that are queued for followers and for state machines, on a node with little
+	// memory. Followers may then catch up more slowly on large entries.
+	Frugal bool
+
 	// Rebuild decides about replicas whose stored data is damaged. If it returns nil, they are rebuilt: they start
 	// empty under new ids, and their leaders send them the data. The damaged files are kept in Dir/quarantine. If it
 	// returns an error, Open or OpenGroup returns that error. This is right for a node that has the only replica. nil

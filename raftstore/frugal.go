@@ -1,0 +1,97 @@
+package raftstore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// hashicorp/raft limits its appends and queues by the number of entries, so large entries can take gigabytes. With
+// [Options.Frugal], these rules limit their bytes.
+const (
+	frugalAppendEntries = 4                      // of one append, and of one batch for the state machine
+	frugalWindowShare   = 512 << 10              // bytes of an append for which it takes a further place in the pipeline's window
+	largeEntryBytes     = 8 << 10                // from which an entry is not read far ahead of the state machine,
+	applyWait           = 200 * time.Millisecond // unless that takes longer than this
+	sharedFrameBytes    = 64 << 10               // above which a frame's small entries get their own memory
+)
+
+// appendEntries returns the number of entries in a full append.
+func (o *Options) appendEntries() int {
+	if o.Frugal {
+		return frugalAppendEntries
+	}
+	return maxAppendEntries
+}
+
+// topUp adds further entries to a full append while it is small. A follower that catches up syncs each append before it
+// gets the next. hashicorp/raft continues after the entries that q has on return.
+func (g *Group) topUp(q *raft.AppendEntriesRequest) {
+	if !g.store.opts.Frugal || len(q.Entries) < frugalAppendEntries {
+		return
+	}
+	entries, last := slices.Clone(q.Entries), min(g.LastIndex(), q.PrevLogEntry+maxAppendEntries)
+	for index := q.PrevLogEntry + uint64(len(entries)) + 1; index <= last && dataBytes(entries) < frugalWindowShare; index++ {
+		e := new(raft.Log)
+		err := g.log.GetLog(index, e)
+		if err != nil {
+			return
+		}
+		entries = append(entries, e)
+	}
+	if g.Term() == q.Term { // a later leader may have replaced the entries
+		q.Entries = entries
+	}
+}
+
+// windowPlaces returns how many places an append takes in a pipeline's window.
+func (o *Options) windowPlaces(q *raft.AppendEntriesRequest) int {
+	if !o.Frugal {
+		return 1
+	}
+	return min(pipelineWindow, 1+dataBytes(q.Entries)/frugalWindowShare)
+}
+
+func dataBytes(entries []*raft.Log) (n int) {
+	for _, e := range entries {
+		n += len(e.Data)
+	}
+	return n
+}
+
+// pacedLogStore is the raft.LogStore of a group.
+type pacedLogStore struct {
+	logStore
+	group *Group
+}
+
+// GetLog is [raftLog.GetLog], at the pace of [Group.paceRead].
+func (s pacedLogStore) GetLog(index uint64, out *raft.Log) error {
+	err := s.logStore.GetLog(index, out)
+	if err == nil {
+		s.group.paceRead(out)
+	}
+	return err
+}
+
+// paceRead delays the read of a large committed entry until the state machine is near it. hashicorp/raft would otherwise
+// queue 128 batches, which in a replay is the whole log.
+func (g *Group) paceRead(e *raft.Log) {
+	if !g.store.opts.Frugal || len(e.Data) < largeEntryBytes || !g.started.Load() || e.Index > g.raft.CommitIndex() {
+		return
+	}
+	for began := time.Now(); e.Index > g.machine.applied.Load()+2*frugalAppendEntries && time.Since(began) < applyWait; {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// detachSmall copies the small entries of a large frame. The state machine may keep one for long, and with it the frame.
+func detachSmall(entries []*raft.Log) {
+	total := dataBytes(entries)
+	for _, e := range entries {
+		if total > sharedFrameBytes && len(e.Data) < total/(2*len(entries)) {
+			e.Data = slices.Clone(e.Data)
+		}
+	}
+}
