@@ -129,6 +129,7 @@ type BinaryReader struct {
 	bad      bool
 	shared   bool // strings are parts of the input
 	extended bool
+	stream   *stream // nil: rest is all of the input
 }
 
 // NewBinaryReader returns a reader of b, which must not change while results are in use.
@@ -140,6 +141,9 @@ func NewSharedReader(b []byte) *BinaryReader { return &BinaryReader{rest: b, sha
 
 // Err returns nil if all fields so far were valid.
 func (r *BinaryReader) Err() error {
+	if r.stream != nil && r.stream.err != nil {
+		return r.stream.err
+	}
 	if r.bad {
 		return ErrBinary
 	}
@@ -147,11 +151,19 @@ func (r *BinaryReader) Err() error {
 }
 
 // Rest returns what has not been read.
-func (r *BinaryReader) Rest() []byte { return r.rest }
+func (r *BinaryReader) Rest() []byte {
+	if len(r.rest) == 0 {
+		r.readOn(1)
+	}
+	return r.rest
+}
 
 // Uvarint reads a number.
 func (r *BinaryReader) Uvarint() uint64 {
 	v, n := binary.Uvarint(r.rest)
+	if n == 0 && r.readOn(1) {
+		v, n = binary.Uvarint(r.rest)
+	}
 	if n <= 0 {
 		r.fail()
 		return 0
@@ -162,7 +174,7 @@ func (r *BinaryReader) Uvarint() uint64 {
 
 // Byte reads one byte.
 func (r *BinaryReader) Byte() byte {
-	if len(r.rest) == 0 {
+	if len(r.rest) == 0 && !r.readOn(1) {
 		r.fail()
 		return 0
 	}
@@ -174,7 +186,7 @@ func (r *BinaryReader) Byte() byte {
 // Bytes reads a length of at most limit, and as many bytes. They are a part of the input.
 func (r *BinaryReader) Bytes(limit int) []byte {
 	n := r.Uvarint()
-	if n > uint64(limit) || n > uint64(len(r.rest)) {
+	if n > uint64(limit) || n > uint64(len(r.rest)) && !r.readOn(n) {
 		r.fail()
 		return nil
 	}
@@ -196,18 +208,23 @@ func (r *BinaryReader) Text(limit int) string {
 // most limit, and at most what the input can hold.
 func (r *BinaryReader) Count(limit, size int) int {
 	n := r.Uvarint()
-	if n > uint64(limit) || n*uint64(size) > uint64(len(r.rest)) {
+	if n > uint64(limit) || n*uint64(size) > r.remaining() {
 		r.fail()
 		return 0
 	}
 	return int(n)
 }
 
-func (r *BinaryReader) fail() { r.bad, r.rest = true, nil }
+func (r *BinaryReader) fail() {
+	r.bad, r.rest = true, nil
+	if r.stream != nil {
+		r.stream.left = 0
+	}
+}
 
 // Fixed64 reads eight bytes, little-endian.
 func (r *BinaryReader) Fixed64() uint64 {
-	if len(r.rest) < 8 {
+	if len(r.rest) < 8 && !r.readOn(8) {
 		r.fail()
 		return 0
 	}
@@ -218,7 +235,7 @@ func (r *BinaryReader) Fixed64() uint64 {
 
 // fixed reads n bytes. It returns nil if there are fewer.
 func (r *BinaryReader) fixed(n int) []byte {
-	if len(r.rest) < n {
+	if len(r.rest) < n && !r.readOn(uint64(n)) {
 		r.fail()
 		return nil
 	}
