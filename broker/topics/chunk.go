@@ -75,11 +75,11 @@ func (c *chunk) loadedAt(slot uint32) *Topic {
 // load makes t the topic of its slot, unless that is loaded already.
 func (tt *Table) load(c *chunk, t *Topic) {
 	if c.loaded.Load() == nil && c.loaded.CompareAndSwap(nil, tt.takeSpare()) {
-		tt.bytes.Add(loadedTopicsBytes)
+		tt.loadedBytes.Add(loadedTopicsBytes)
 	}
 	if c.loaded.Load()[t.Slot%ChunkSlots].CompareAndSwap(nil, t) {
 		c.count.Add(1)
-		tt.bytes.Add(t.size())
+		tt.loadedBytes.Add(t.size())
 	}
 }
 
@@ -98,7 +98,7 @@ func (tt *Table) unload(c *chunk, t *Topic) {
 		tt.spare.Store(c.loaded.Swap(nil))
 		freed += loadedTopicsBytes
 	}
-	tt.bytes.Add(-freed)
+	tt.loadedBytes.Add(-freed)
 	if tt.packing == PackAlways {
 		*t = Topic{} // so that a test notices a pointer which has outlived the lock
 	}

@@ -16,7 +16,16 @@ func (tt *Table) Bytes() int64 {
 	)
 	// A block of the order shrinks once three quarters of it are free.
 	order := min(len(tt.order)*orderBlock, 4*tt.count)*slotBytes + cap(tt.order)*sliceBytes
-	return tt.bytes.Load() + tt.byHash.size() + int64(order+cap(tt.chunks)*pointerBytes+cap(tt.names)+cap(tt.numbers))
+	return tt.bytes.Load() + tt.loadedBytes.Load() + tt.byHash.size() + int64(order+cap(tt.chunks)*pointerBytes+cap(tt.names)+cap(tt.numbers))
+}
+
+// IdleBytes estimates the heap that remains once all topics are idle. Unlike [Table.Bytes], it does not fall after a burst,
+// and is about the same on all replicas.
+func (tt *Table) IdleBytes() int64 {
+	const packedTopicBytes, roundingPart = 42, 16
+	usual := tt.nameBytes + tt.nameBytes/roundingPart + int64(tt.count)*packedTopicBytes
+	packed := tt.Bytes() - tt.loadedBytes.Load() // far more only if many topics have a past
+	return max(usual, packed-packed/roundingPart)
 }
 
 // allocated approximates the size class of an allocation: a multiple of 16, with at most eight classes per doubling.

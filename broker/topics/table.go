@@ -35,7 +35,10 @@ type Table struct {
 	access access
 	loans  []loan
 	spare  atomic.Pointer[loadedTopics] // empty; saves a pass over packed topics an allocation for each
-	bytes  atomic.Int64                 // of the chunks and their topics
+	bytes  atomic.Int64                 // of the chunks and their packed topics
+
+	loadedBytes atomic.Int64 // of the loaded topics
+	nameBytes   int64        // the lengths of all names
 }
 
 // NewTable returns a table that packs only topics without events, and only in [Table.Pack]. At, Find, Add and All load
@@ -138,6 +141,7 @@ func (tt *Table) link(name string) *Topic {
 	tt.noteChange(c, false)
 	c.regrouped, c.busyAt = true, tt.end+1
 	c.names.add(name)
+	tt.nameBytes += int64(len(name))
 	hash := tt.hash(name)
 	if same, ok := tt.byHash.get(hash); ok {
 		t.chain = same + 1
@@ -194,7 +198,9 @@ func (tt *Table) Remove(t *Topic) {
 
 // unlink removes a topic that has left the order.
 func (tt *Table) unlink(slot uint32) {
-	hash, next := tt.hash(tt.name(slot)), tt.nextInChain(slot)
+	name := tt.name(slot)
+	hash, next := tt.hash(name), tt.nextInChain(slot)
+	tt.nameBytes -= int64(len(name))
 	if before, _ := tt.byHash.get(hash); before != slot {
 		for tt.nextInChain(before) != slot {
 			before = tt.nextInChain(before)
