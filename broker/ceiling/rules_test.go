@@ -1,0 +1,96 @@
+package ceiling
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+const mib = 1 << 20
+
+// nodeOf returns the account of a node with so many MiB, whose state is spread over some replicas.
+func nodeOf(memoryMiB, replicas, firm, elastic int64) Account {
+	return Account{State{Firm: firm, Largest: firm / replicas, Elastic: elastic}, Limits{Runtime: memoryMiB * mib / 100 * 85}}
+}
+
+func TestMeasuresBeginInTheirOrder(t *testing.T) {
+	for _, c := range []struct {
+		firmMiB, elasticMiB int64
+		want                Measures
+	}{
+		{70, 0, 0},
+		{70, 20, Economize},
+		{100, 0, Economize | PurgeEarly},
+		{108, 0, Economize | PurgeEarly},
+		{109, 0, Economize | PurgeEarly | RefuseGrowth},
+		{20, 105, Economize | ShortenWindow},
+		{20, 120, Economize | ShortenWindow | RefuseIDs},
+		{140, 0, Economize | PurgeEarly | RefuseGrowth | ShortenWindow | RefuseIDs | RefuseReplicas},
+	} {
+		if got := nodeOf(256, 3, c.firmMiB*mib, c.elasticMiB*mib).Decide(); got != c.want {
+			t.Errorf("%d MiB firm and %d MiB elastic: got %06b, want %06b", c.firmMiB, c.elasticMiB, got, c.want)
+		}
+	}
+}
+
+// The guide has always allowed 180 MiB, 8 MiB per replica, 70 bytes per id, 512 per topic, and the size of pending events.
+func TestNothingIsRefusedThatTheSizingFormulaAllows(t *testing.T) {
+	const longTopic, id, idsPerReplica, pendingPerReplica = 310, 40, 1_000_000, 64 * mib
+	rapid.Check(t, func(t *rapid.T) {
+		memory := rapid.SampledFrom([]int64{256, 512, 1024}).Draw(t, "MiB")
+		replicas := rapid.Int64Range(3, min(64, (memory-180)/8)).Draw(t, "replicas")
+		left := (memory - 180 - 8*replicas) * mib
+		pending := rapid.Int64Range(0, min(left, replicas*pendingPerReplica)).Draw(t, "pending")
+		ids := rapid.Int64Range(0, min((left-pending)/70, replicas*idsPerReplica)).Draw(t, "ids")
+		topics := (left - pending - 70*ids) / 512
+		firmIDs := min(ids, replicas*100_000)
+		a := nodeOf(memory, replicas, pending+topics*longTopic+firmIDs*id, (ids-firmIDs)*id)
+		if got := a.Decide(); got.Has(RefuseGrowth | ShortenWindow | RefuseIDs | RefuseReplicas) {
+			t.Fatalf("%+v: got %06b, want no refusal and the whole window", a, got)
+		}
+	})
+}
+
+func TestALoadingSnapshotTakesTheClientsRoomAndRefusesNothing(t *testing.T) {
+	a := nodeOf(256, 3, 50*mib, 0)
+	room := a.ClientRoom()
+	a.Loading = 90 * mib
+	if a.Decide() != Economize || a.ClientRoom() != room-a.Loading {
+		t.Errorf("got %06b and %d bytes for clients, which had %d", a.Decide(), a.ClientRoom(), room)
+	}
+}
+
+func TestTheSettingRaisesLowersOrLacksTheCeiling(t *testing.T) {
+	a := nodeOf(256, 3, 500*mib, 30*mib)
+	a.Setting = 1024 * mib
+	if got := a.Decide(); got != 0 || a.ClientRoom() < 500*mib {
+		t.Errorf("raised: got %06b and %d bytes for clients, want no measure and ample room", got, a.ClientRoom())
+	}
+	a = nodeOf(4096, 3, 8*mib, 0)
+	a.Setting = 8 * mib
+	if !a.Decide().Has(RefuseGrowth) {
+		t.Error("lowered: got no refusal at the ceiling")
+	}
+	a.Limits = Limits{Crowded: true}
+	if got := a.Decide(); got != 0 {
+		t.Errorf("without a limit: got %06b, want no measure", got)
+	}
+}
+
+func TestACrowdedHeapMakesANodeFullOnlyIfItsStateMatters(t *testing.T) {
+	for firm, want := range map[int64]bool{5 * mib: false, 50 * mib: true} {
+		a := nodeOf(256, 3, firm, 0)
+		a.Crowded = true
+		if got := a.Decide().Has(RefuseGrowth); got != want {
+			t.Errorf("%d bytes: got full = %v, want %v", firm, got, want)
+		}
+	}
+}
+
+func TestAStateIsBelowTheCeilingOfTheMemoryThatItNeeds(t *testing.T) {
+	for _, s := range []State{{Firm: 150 * mib, Largest: 50 * mib}, {Firm: 900 * mib, Largest: 900 * mib}} {
+		if got := (Account{s, Limits{Runtime: s.Needed() + 1}}).Decide(); got.Has(RefuseGrowth) {
+			t.Errorf("%+v: got %06b, want no refusal", s, got)
+		}
+	}
+}
