@@ -127,6 +127,12 @@ func (b *Broker) serveRestore(ctx context.Context, req []byte) ([]byte, error) {
 	if err != nil || c.Kind != command.Restore {
 		return nil, protocol.BadRequest.Errorf("restore: malformed part")
 	}
+	if here := b.batcherOf(id); here != nil {
+		err = here.checkMemoryForRestore(len(entry))
+		if err != nil {
+			return nil, err
+		}
+	}
 	if here := b.opened(id); here != nil {
 		here.restoredAt.Store(b.options.Now().UnixNano())
 		if !here.partition.Policies().Trims() && here.partition.WouldTrim(c.Backup.Events) {

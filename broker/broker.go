@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/broker/ceiling"
 	"github.com/pushd/pushd/broker/feed"
 	"github.com/pushd/pushd/broker/internal/paging"
 	"github.com/pushd/pushd/broker/internal/replica"
@@ -105,6 +106,8 @@ type Options struct {
 	RaiseFloor func(context.Context, internode.Feature)
 	// DiskDelay returns how much longer than usual a list waits for this node, because its disk is slow; nil means 0.
 	DiskDelay func() time.Duration
+	// MemoryLimits returns the node's present limits, and must be cheap; nil means that there is no ceiling.
+	MemoryLimits func() ceiling.Limits
 	// SegmentBytes is the size at which a segment file ends, from 4 KiB to 64 MiB; 0 means 64 MiB. The thresholds of
 	// compaction scale with it. It is for simulations: replicas do not compare the checksums of smaller segments.
 	SegmentBytes int64
@@ -124,6 +127,7 @@ func (o *Options) packing() topics.Packing {
 type Broker struct {
 	endChecks endChecks
 	commits   commitGate
+	memory    memoryWatch
 
 	options Options // with defaults filled in
 
@@ -180,6 +184,9 @@ func newBroker(o Options) *Broker {
 	}
 	if o.DiskDelay == nil {
 		o.DiskDelay = func() time.Duration { return 0 }
+	}
+	if o.MemoryLimits == nil {
+		o.MemoryLimits = func() ceiling.Limits { return ceiling.Limits{} }
 	}
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	o.TailBytes, o.ScrubRate = cmp.Or(o.TailBytes, replica.DefaultTailBytes), cmp.Or(o.ScrubRate, defaultScrubRate)

@@ -23,6 +23,7 @@ func (b *Broker) retain() {
 			b.logTrims(p)
 			b.logCuts(p)
 		}
+		MemoryOf(b).review()
 	}
 }
 
@@ -86,6 +87,7 @@ func (b *Broker) tidy() {
 				b.resolveDivergence(p, c.First)
 			}
 			b.proposeChecksums(p)
+			b.relieveMemory(p)
 			if minutely {
 				b.forgetUnused(p, now)
 			}

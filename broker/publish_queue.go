@@ -110,7 +110,7 @@ func (q *queue) add(list []*pending) (n int, err error) {
 		err = protocol.Overloaded.Errorf("%d events are queued for partition %d; retry with backoff", len(q.waiting), q.partition)
 	}
 	bytes := q.bytes + sizeOf(list[:n])
-	if n > 0 && !q.isHeld(len(q.waiting)+n, bytes) && (q.senders == 0 || q.senders < maxSenders && slices.ContainsFunc(list[:n], q.mayGo)) {
+	if n > 0 && !q.isHeld(len(q.waiting)+n, bytes) && (q.senders == 0 || q.senders < q.mostSenders(bytes) && slices.ContainsFunc(list[:n], q.mayGo)) {
 		if q.broker.spawn(q.run) {
 			q.senders++
 		} else if q.senders == 0 {
@@ -173,7 +173,7 @@ func (q *queue) nextBatch(sent []*pending) (batch, refused []*pending, why []com
 		delete(q.sending, p.Event.Topic)
 		q.unanswered[p.routedBy()]--
 	}
-	if q.isHeld(len(q.waiting), q.bytes) {
+	if q.isHeld(len(q.waiting), q.bytes) || q.senders > q.mostSenders(q.bytes) {
 		q.senders--
 		return nil, nil, nil
 	}

@@ -67,6 +67,10 @@ type Options struct {
 	Scheduler   api.Scheduler   // cancels, lists and restores pending events; nil: 404
 	Topics      api.Topics      // serves /v1/topics; nil means Broker
 
+	// ClientRoom returns the bytes that the rest of the node leaves. The clients' default budget shrinks to them, by at most
+	// three quarters. While tight, large requests are also rejected while the garbage collector is behind. It may be nil.
+	ClientRoom func() (bytes int64, tight bool)
+
 	// Rejections gathers [Server.Rejections] from all nodes. If it is nil, only this server's are listed.
 	Rejections func(context.Context) (protocol.RejectionList, error)
 	// Users merges [Server.Users] of all nodes. If it is nil, only this server's are listed.
@@ -177,7 +181,7 @@ func newServer(o Options, source fanout.Source) *Server {
 		Metrics: &s.metrics, Limits: o.Limits.ofSessions(), Draining: s.draining, Running: s.running,
 	}
 	s.loops = loop.NewGroup(loop.Options{
-		Loops: o.loops, NoEpoll: o.noEpoll, Log: o.Log, Limiter: &s.limiter, Tasks: &s.tasks, Worker: s.newWorker, Users: s.users, MemoryBytes: o.Limits.ClientMemoryBytes,
+		Loops: o.loops, NoEpoll: o.noEpoll, Log: o.Log, Limiter: &s.limiter, Tasks: &s.tasks, Worker: s.newWorker, Users: s.users, MemoryBytes: o.Limits.ClientMemoryBytes, Room: o.ClientRoom,
 	})
 	s.gate = admission.NewGate(o.loops, s.waitingBytes)
 	s.history.Memory = s.loops.Memory.Usage

@@ -72,6 +72,7 @@ const (
 	OutcomeUnknown     Code = "outcome_unknown"      // 503: the event may be stored; publish it again with the same id
 	Overloaded         Code = "overloaded"           // 503: a queue is full; nothing was stored
 	DiskFull           Code = "disk_full"            // 503
+	MemoryFull         Code = "memory_full"          // 503: a node has no memory for new topics or scheduled events; nothing was stored
 	ShuttingDown       Code = "shutting_down"        // 503
 	TooManyReaders     Code = "too_many_readers"     // 503
 	StoreTimeout       Code = "timeout"              // 504: no quorum in time; the event may be stored
@@ -115,7 +116,7 @@ func (c Code) Status() int {
 		return http.StatusInternalServerError
 	case NotImplemented:
 		return http.StatusNotImplemented
-	case NoLeader, OutcomeUnknown, Overloaded, DiskFull, ShuttingDown, TooManyReaders:
+	case NoLeader, OutcomeUnknown, Overloaded, DiskFull, MemoryFull, ShuttingDown, TooManyReaders:
 		return http.StatusServiceUnavailable
 	case StoreTimeout:
 		return http.StatusGatewayTimeout

@@ -13,8 +13,9 @@ import (
 // stored once, and events of a replaced instance of a publisher are refused. The 10,000 producers that published last
 // are remembered. What is forgotten depends on log entries alone.
 type Producers struct {
-	byKey  map[Key]*list.Element
-	recent *list.List // of *producer; the one that published last is in front
+	byKey   map[Key]*list.Element
+	recent  *list.List // of *producer; the one that published last is in front
+	results int        // the events of all producers
 }
 
 // producer is one publisher of one topic.
@@ -87,6 +88,8 @@ func (ps *Producers) Record(key Key, q *command.Proposal, s command.Result) {
 	}
 	if known.next = p.Seq + 1; len(known.events) == maxProducerEvents {
 		known.events = append(known.events[:0], known.events[1:]...)
+	} else {
+		ps.results++
 	}
 	known.events = append(known.events, sentEvent{p.Seq, s.Offset, s.Epoch, s.Position, s.Time, q.Event.Offset})
 	ps.recent.MoveToFront(ps.byKey[key])
@@ -95,15 +98,20 @@ func (ps *Producers) Record(key Key, q *command.Proposal, s command.Result) {
 // put remembers a producer, and forgets the one that has not published for longest.
 func (ps *Producers) put(p *producer) *producer {
 	if old := ps.byKey[p.key]; old != nil {
-		ps.recent.Remove(old)
+		ps.remove(old)
 	}
+	ps.results += len(p.events)
 	ps.byKey[p.key] = ps.recent.PushFront(p)
 	if ps.recent.Len() > maxProducers {
-		last := ps.recent.Back()
-		delete(ps.byKey, last.Value.(*producer).key)
-		ps.recent.Remove(last)
+		ps.remove(ps.recent.Back())
 	}
 	return p
+}
+
+func (ps *Producers) remove(at *list.Element) {
+	p := ps.recent.Remove(at).(*producer)
+	delete(ps.byKey, p.key)
+	ps.results -= len(p.events)
 }
 
 // Append writes the producers. The one that published last comes last.

@@ -89,3 +89,18 @@ func TestAnAlertFiresForAFullSchedule(t *testing.T) {
 	}
 	newMonitor(t, p).want("with a full schedule", "PushdScheduleNearlyFull")
 }
+
+func TestAlertsFireAsMemoryFills(t *testing.T) {
+	t.Parallel()
+	p := harness.StartNode(t, "n1", "--partitions", "1", "--memory-ceiling", "10MiB")
+	schedule := func(mib int) {
+		for range mib {
+			p.Change(http.MethodPost, "/v1/topics/later/events?delay=24h", strings.Repeat("x", 1<<20))
+		}
+	}
+	schedule(9)
+	newMonitor(t, p).want("near the ceiling", "PushdMemoryNearlyFull")
+	schedule(1)
+	waitMetrics(p, "pushd_memory_full 1")
+	newMonitor(t, p).want("at the ceiling", "PushdMemoryFull")
+}

@@ -40,8 +40,8 @@ type Options struct {
 	MaxWait        time.Duration // how long a publish is tried; 0 means 30 s
 	ConnectTimeout time.Duration // gives up if no server has ever answered for so long; 0 means to go on trying
 
-	// OnBacklogFull is called, from any goroutine, each time that a full topic refuses a publish. false ends the
-	// publish with that error. nil means that it is retried until MaxWait has passed.
+	// OnBacklogFull is called, from any goroutine, each time that a publish gets backlog_full or memory_full. false ends
+	// the publish with that error. nil means that it is retried until MaxWait has passed.
 	OnBacklogFull func(err error) (retry bool)
 
 	// Deprecated: Use ConnectTimeout.

@@ -309,8 +309,12 @@ func final(err error) bool {
 	return ok && !temporary(e.Code.Status()) && e.Code != protocol.Internal && e.Code != protocol.RequestTimeout && e.RetryAfter == 0
 }
 
-// isFull reports whether a topic refused an event because of its backlog. Every server would do the same.
-func isFull(err error) bool { return protocol.CodeOf(err) == protocol.BacklogFull }
+// isFull reports whether a topic refused an event because of its backlog, or for lack of memory. Every server would do
+// the same.
+func isFull(err error) bool {
+	code := protocol.CodeOf(err)
+	return code == protocol.BacklogFull || code == protocol.MemoryFull
+}
 
 // unserved reports whether surely no server has acted on a request that failed.
 func unserved(err error) bool {
@@ -346,7 +350,7 @@ func retryAfter(err error) time.Duration {
 	}
 	wait := e.RetryAfter + jitter(firstPause)
 	switch e.Code {
-	case protocol.TooManyRequests, protocol.BacklogFull:
+	case protocol.TooManyRequests, protocol.BacklogFull, protocol.MemoryFull:
 		return min(wait, longestThrottle)
 	case protocol.Overloaded:
 		return min(wait, longestRetryAfter)

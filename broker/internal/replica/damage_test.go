@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -70,5 +72,7 @@ func TestAFailingDiskEndsTheNodeWithAReason(t *testing.T) {
 
 func FuzzDecodeState(f *testing.F) {
 	f.Add([]byte{stateVersion})
-	f.Fuzz(func(_ *testing.T, b []byte) { _, _ = New(Options{}).decodeState(b) })
+	f.Fuzz(func(_ *testing.T, b []byte) {
+		_, _ = New(Options{}).decodeState(io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b))))
+	})
 }

@@ -144,15 +144,17 @@ func (r *Reclaimer) largestSegment() int64 {
 	return max(minimum/4, free/16, r.partition.scaled(compactMargin))
 }
 
-// endLarge ends the active segment at [Reclaimer.largestSegment].
+// endLarge ends the active segment at [Reclaimer.largestSegment], or when the node needs the memory of its index.
 func (r *Reclaimer) endLarge() error {
 	p, largest := r.partition, r.largestSegment()
 	active := p.growing()
-	if active == nil || largest >= p.segmentBytes {
+	economizes := p.budget.Economizes()
+	if active == nil || largest >= p.segmentBytes && !economizes {
 		return nil
 	}
 	p.mu.Lock()
-	large := p.hasSegment(active) && active == p.segments[len(p.segments)-1] && active.Size >= largest
+	large := p.hasSegment(active) && active == p.segments[len(p.segments)-1] &&
+		(largest < p.segmentBytes && active.Size >= largest || economizes && !active.Sealed() && active.Len()*indexBytes >= largeIndexBytes)
 	if large {
 		active.End()
 	}
@@ -227,6 +229,9 @@ func (r *Reclaimer) cheapest(worth func(*segment.Segment) bool) (list []*segment
 // their number would grow with time. A segment absorbs only a successor of at least half its size, so an event is
 // copied a logarithmic number of times.
 func (r *Reclaimer) smallNeighbours() []*segment.Segment {
+	if r.partition.budget.Economizes() { // a merge builds the index of both in memory
+		return nil
+	}
 	largest := min(r.partition.scaled(mergedBytes), r.largestSegment())
 	r.partition.mu.RLock()
 	defer r.partition.mu.RUnlock()

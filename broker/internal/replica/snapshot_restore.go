@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -25,12 +25,14 @@ func (p *Replica) SegmentPath(name string) string { return filepath.Join(p.dir, 
 func (p *Replica) Restore(state io.Reader, dir string) error {
 	p.applying.Lock()
 	defer p.applying.Unlock()
-	b, err := io.ReadAll(bufio.NewReader(io.LimitReader(state, maxStateBytes)))
+	section, err := stateSection(state)
 	if err != nil {
 		return fmt.Errorf("read the snapshot: %w", err)
 	}
+	p.memory.loading.Store(section.Size()) // about what it takes once decoded
+	defer p.memory.loading.Store(0)
 	next := New(Options{ID: p.id, Dir: p.dir, Catalog: p.catalog, Guarded: p.policies.guarded, Has: p.has, Now: p.now, Packing: p.packing})
-	segments, err := next.decodeState(b)
+	segments, err := next.decodeState(section)
 	if err != nil {
 		return err
 	}
@@ -59,8 +61,17 @@ func (p *Replica) Restore(state io.Reader, dir string) error {
 	next.becomeChild()
 	p.replaceState(next)
 	p.ownsDir = true
-	p.stateBytes.Store(int64(len(b)))
+	p.stateBytes.Store(section.Size())
 	return nil
+}
+
+// stateSection returns a state that can be read twice. Only one that is not a file is read into memory.
+func stateSection(state io.Reader) (*io.SectionReader, error) {
+	if section, ok := state.(*io.SectionReader); ok {
+		return section, nil
+	}
+	b, err := io.ReadAll(io.LimitReader(state, maxStateBytes))
+	return io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b))), err
 }
 
 // replaceState takes over the state of another partition value, and wakes all readers.
@@ -80,6 +91,7 @@ func (p *Replica) replaceState(next *Replica) {
 	p.policies.unlogged = next.policies.unlogged
 	p.erasure.restored(p)
 	p.collectReached()
+	p.measureMemory()
 	p.mu.Unlock()
 	p.wake()
 	p.wakeEveryone()

@@ -94,12 +94,12 @@ type SplitSurvey struct {
 
 // Restore reads a snapshot's state.
 func (s *SplitSurvey) Restore(state io.Reader) error {
-	b, err := io.ReadAll(io.LimitReader(state, maxStateBytes))
+	section, err := stateSection(state)
 	if err != nil {
 		return err
 	}
 	p := New(Options{Catalog: func() *catalog.Catalog { return &catalog.Catalog{} }})
-	s.segments, err = p.decodeState(b)
+	s.segments, err = p.decodeState(section)
 	s.lineage = *p.lineage.Load()
 	return err
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pushd/pushd/cmd/pushd/internal/config"
 	"github.com/pushd/pushd/cmd/pushd/internal/usage"
+	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 	"github.com/pushd/pushd/protocol/input"
 )
@@ -82,7 +83,11 @@ func onBacklogFull(c *cli.Context) func(error) bool {
 	var once sync.Once
 	began, timeout := time.Now(), c.Duration("timeout")
 	return func(err error) bool {
-		once.Do(func() { warnf(c, "waiting for the topic's consumers: %v", err) })
+		awaited := "the topic's consumers"
+		if protocol.CodeOf(err) == protocol.MemoryFull {
+			awaited = "free memory"
+		}
+		once.Do(func() { warnf(c, "waiting for %s: %v", awaited, err) })
 		return timeout <= 0 || time.Since(began)+lastFullRetry < timeout
 	}
 }

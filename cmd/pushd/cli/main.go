@@ -204,7 +204,7 @@ func exitCode(err error) int {
 		return exitDenied
 	case protocol.BadRequest, protocol.BadTopic, protocol.BadCursor, protocol.BadEventID, protocol.BadEventType, protocol.BadHeader, protocol.BadMember, protocol.BadInfo, protocol.BadContentType, protocol.TooManyTopics:
 		return exitUsage
-	case protocol.NoLeader, protocol.OutcomeUnknown, protocol.Overloaded, protocol.DiskFull, protocol.ShuttingDown, protocol.BacklogFull, protocol.ScheduleFull:
+	case protocol.NoLeader, protocol.OutcomeUnknown, protocol.Overloaded, protocol.DiskFull, protocol.MemoryFull, protocol.ShuttingDown, protocol.BacklogFull, protocol.ScheduleFull:
 		return exitUnhealthy
 	case protocol.StoreTimeout:
 		return exitTimedOut

@@ -50,6 +50,8 @@ type Config struct {
 
 	CommitInterval time.Duration // between the log entries of this node's leaders, unless a batch is full; 0 means none
 
+	MemoryCeiling string // size of the replicas' state at which new topics are refused, or "off"; "" derives it from Go's memory limit
+
 	ClientSocket  string // path of a Unix socket for clients, beside ClientAddr; "" means none
 	TLSCertFile   string // PEM, with the chain, of ClientAddr; "" means no TLS there
 	TLSKeyFile    string // its key
@@ -210,7 +212,11 @@ func (c Config) Check() error {
 	if err := checkLimits(c.Limits); err != nil {
 		return err
 	}
-	_, err := c.keys()
+	_, _, err := parseCeiling(c.MemoryCeiling)
+	if err != nil {
+		return err
+	}
+	_, err = c.keys()
 	return err
 }
 

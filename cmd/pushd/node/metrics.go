@@ -21,8 +21,16 @@ func (n *Node) read() *telemetry.Reading {
 		Sources:     n.sources.Requests(),
 		Cluster:     n.clusterStats(), Pusher: n.pusher.Stats(), Certificates: n.certificateTimes(time.Now()),
 
+		Memory: n.memoryFigures(),
+
 		DroppedLines: logqueue.Dropped(n.cfg.Log),
 	}
+}
+
+func (n *Node) memoryFigures() telemetry.Memory {
+	memory := broker.MemoryOf(n.broker)
+	window, _ := memory.Window()
+	return telemetry.Memory{Account: memory.Account(), Window: window}
 }
 
 // certificateTimes returns for how many seconds the certificate of the client port is valid; none without TLS.

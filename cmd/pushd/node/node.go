@@ -64,6 +64,7 @@ type Node struct {
 	telemetry   telemetry.Telemetry // of a simulation, the zero value
 	recent      *recentLog
 	capacity    capacityWatch
+	memory      *memoryWatch
 
 	clients, peerListener net.Listener
 	socket                net.Listener         // of clients on this host; nil: there is none
@@ -107,6 +108,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	run, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
 	n.syncs = durable.Watch(durable.Options{Dir: dir.Path, Failed: n.syncFailed, Sync: cfg.network.sync})
+	n.memory = newMemoryWatch(cfg.MemoryCeiling, dir.StateBytes)
+	n.warnOfLowMemory()
 	n.warnOfOvercommittedDescriptors()
 	if err := n.openOrAbandon(ctx, run); err != nil {
 		return nil, err
@@ -164,6 +167,7 @@ func (n *Node) open(ctx, run context.Context) (err error) {
 	n.answerPeers() // which asks all parts: until here others are told that nothing was done
 	n.wg.Go(func() { n.control.Run(run) })
 	n.wg.Go(func() { n.watchFatal(run) })
+	n.wg.Go(func() { n.watchMemory(run) })
 	n.wg.Go(func() { n.capacity.run(run, n.log, func() map[string]uint64 { return n.edge.Stats().LimitsReached }) })
 	if n.cfg.ClusterKeyFile != "" {
 		n.wg.Go(func() { n.watchKeys(run) })
@@ -220,10 +224,11 @@ func (n *Node) openStore() error {
 	brokerOptions := broker.Options{
 		Self: n.dir.NodeID, Dir: n.dir.File("part"), Peers: reportedPositions{n.newBrokerPeers(), n.control}, Log: n.log, Damaged: n.control.PartitionDamaged, Answered: n.telemetry.Publish, Fatal: n.control.SegmentFailed, Now: n.clock.Now,
 		Catalog: n.catalog, Protocol: n.control.Spoken, RaiseFloor: n.control.RaiseFloor, CommitInterval: n.cfg.CommitInterval,
-		Provisional: func() bool { return n.clock.State() != clock.Known },
-		DiskDelay:   n.control.DiskDelay,
-		MakeRoom:    n.control.MakeRoom,
-		RewriteRate: n.cfg.TransferMiB << 20 / 2, // each byte is read and written
+		Provisional:  func() bool { return n.clock.State() != clock.Known },
+		DiskDelay:    n.control.DiskDelay,
+		MakeRoom:     n.control.MakeRoom,
+		MemoryLimits: n.memory.limits,
+		RewriteRate:  n.cfg.TransferMiB << 20 / 2, // each byte is read and written
 	}
 	if n.cfg.network.broker != nil {
 		n.cfg.network.broker(&brokerOptions)
@@ -231,7 +236,7 @@ func (n *Node) openStore() error {
 	n.broker = broker.New(brokerOptions)
 	options := raftstore.Options{
 		Dir: n.dir.Path, NodeID: n.dir.NodeID, Log: n.log, Synced: n.telemetry.Sync, MinFree: int64(n.cfg.MinFreeMiB) << 20, SnapshotBytes: n.cfg.SnapshotBytes, TransferRate: int64(n.cfg.TransferMiB) << 20,
-		Listener: n.link.Listen(peer.KindRaft),
+		Listener: n.link.Listen(peer.KindRaft), Frugal: n.memory.isFrugal(),
 		Dial: func(ctx context.Context, id string) (net.Conn, error) {
 			conn, err := n.link.Dial(ctx, id, peer.KindRaft)
 			if errors.Is(err, peer.ErrGone) {
@@ -260,8 +265,8 @@ func (n *Node) openEdge(run context.Context) error {
 	n.edge = edge.New(edge.Options{
 		Broker: timedBroker{n.broker, n}, Topics: clientBroker{n.broker, n}, Cluster: n.control, Clients: clientsAPI{n}, Policies: policies{n}, Presence: presenceAPI{n}, Metrics: n.telemetry.Handler, Debug: n.debugHandler(), Webhooks: webhook.Registry{Dispatcher: n.webhooks},
 		Consumers: webhook.ConsumersOf(n.webhooks),
-		Scheduler: broker.SchedulerOf(n.broker),
-		Sockets:   n.pusher.Sockets(), Routes: routes, Rejections: n.rejections, Users: n.users, Sources: n.sources.List,
+		Scheduler: broker.SchedulerOf(n.broker), ClientRoom: n.clientRoom,
+		Sockets: n.pusher.Sockets(), Routes: routes, Rejections: n.rejections, Users: n.users, Sources: n.sources.List,
 		Docs: docs.Handler(), Health: n, Log: n.log, Tracer: n.telemetry.Tracer(), DrainWindow: n.drainWindow, Deflate: n.cfg.WSDeflate, HTTP2Fallback: n.cfg.HTTP2Fallback, Limits: n.cfg.Limits,
 		Auth: auth, Revocations: n.revocations, Secret: func() []byte { return n.catalog.Current().CursorKey }, TicketTime: n.cfg.TicketTime, Origins: n.cfg.AllowOrigin, AnyHost: n.cfg.InsecureNoAuth, Proxies: n.proxies,
 	})

@@ -202,7 +202,7 @@ func (s *sim) config(i int, at, dir string, fs disk.FS) Config {
 		network: network{
 			listen: s.net.Listen, transport: s.net.Transport(at + ":7342"), dial: dial,
 			endpoints: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }},
-			store:     func(o *raftstore.Options) { o.SegmentBytes, o.FS = 256<<10, fs },
+			store:     func(o *raftstore.Options) { o.SegmentBytes, o.FS, o.Frugal = 256<<10, fs, s.packsAll },
 			broker:    func(o *broker.Options) { o.PackAllTopics = s.packsAll },
 			wall:      func() time.Time { return time.Now().Add(s.aheadOf(i)) },
 		},

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -71,7 +72,7 @@ func (s *schedule) work(ctx context.Context) {
 	if mine {
 		if err := s.update(ctx); err != nil {
 			r.of.Log.Debug("presence was not recorded", "topic", r.topic, "err", err)
-			time.AfterFunc(retryPause, s.enqueue)
+			time.AfterFunc(pauseAfter(err), s.enqueue)
 			return
 		}
 	}
@@ -82,6 +83,14 @@ func (s *schedule) work(ctx context.Context) {
 	} else if !s.pending.CompareAndSwap(served, 0) {
 		s.enqueue()
 	}
+}
+
+// pauseAfter returns the time until the next attempt. A lack of memory lasts, and can concern very many rooms.
+func pauseAfter(err error) time.Duration {
+	if protocol.CodeOf(err) == protocol.MemoryFull {
+		return recordCheck
+	}
+	return retryPause
 }
 
 func (s *schedule) update(ctx context.Context) error {

@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/ceiling"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/cluster/presence"
 	"github.com/pushd/pushd/cmd/pushd/internal/inbound"
@@ -92,6 +93,7 @@ type Reading struct {
 	Cluster  Cluster
 
 	DroppedLines uint64 // of the node's log
+	Memory       Memory
 	Revocations  int
 	WebhookLag   protocol.WebhookLag
 	Scheduled    []broker.ScheduledStats
@@ -149,4 +151,17 @@ func (m *Meters) Observe(read func() *Reading) error {
 		return nil
 	}, observables...)
 	return err
+}
+
+// Memory is the state of a node's replicas in memory.
+type Memory struct {
+	ceiling.Account
+	Window time.Duration // for which event ids are remembered
+}
+
+func (m Memory) full() int64 {
+	if m.Decide().Has(ceiling.RefuseGrowth) {
+		return 1
+	}
+	return 0
 }

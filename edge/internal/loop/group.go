@@ -26,6 +26,8 @@ type Options struct {
 	Users   *users.Table
 
 	MemoryBytes int // the limit of [Memory]; 0: half of the Go runtime's memory limit, if it has one
+
+	Room func() (bytes int64, tight bool) // what the rest of the node leaves, which lowers that default; may be nil
 }
 
 // Group is the set of event loops of a server. Loops start with the first connection of
@@ -46,7 +48,7 @@ type Group struct {
 
 // NewGroup returns a group without running loops.
 func NewGroup(o Options) *Group {
-	g := &Group{Memory: Memory{configured: int64(o.MemoryBytes)}, options: o, disk: schedule.DiskReads{Tasks: o.Tasks}}
+	g := &Group{Memory: Memory{configured: int64(o.MemoryBytes), room: o.Room}, options: o, disk: schedule.DiskReads{Tasks: o.Tasks}}
 	g.Memory.refresh()
 	g.Memory.Unverified.Limit = func() int { return g.Memory.Share(unverifiedShare, maxUnverified) }
 	return g

@@ -28,7 +28,9 @@ type Memory struct {
 	// Unverified limits the part of the budget that is unfinished input of unknown senders.
 	Unverified admission.Pool
 
-	configured int64 // bytes; 0: half of the Go runtime's memory limit
+	configured int64                            // bytes; 0: half of the Go runtime's memory limit
+	room       func() (bytes int64, tight bool) // may be nil
+	tight      atomic.Bool                      // as room last said
 	limit      atomic.Int64
 	used       atomic.Int64
 	conns      atomic.Int64 // the part of used that AddConnection has charged
@@ -119,16 +121,31 @@ func (m *Memory) refresh() {
 			limit = int64(sample[0].Value.Uint64() / 2)
 		}
 	}
+	if m.room != nil {
+		room, tight := m.room()
+		m.tight.Store(tight)
+		if m.configured == 0 {
+			limit = max(limit/4, min(limit, room))
+		}
+	}
 	m.limit.Store(limit)
 }
 
 // Grow charges n more bytes of a request body that then has a size. The charge stands even
 // after an error, which means that the request must be rejected.
 func (m *Memory) Grow(n, size int) error {
-	if m.Add(n); size > Allowance && m.Pressure() >= Tight {
+	if m.Add(n); size > Allowance && (m.Pressure() >= Tight || m.tight.Load() && isCollectorBehind()) {
 		return m.Reject("this request body")
 	}
 	return nil
+}
+
+// isCollectorBehind reports whether the runtime holds more than its limit. Garbage counts, since the kernel counts it too.
+func isCollectorBehind() bool {
+	samples := []metrics.Sample{{Name: "/gc/gomemlimit:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(samples)
+	limit, held := samples[0].Value.Uint64(), samples[1].Value.Uint64()-samples[2].Value.Uint64()
+	return held > limit+limit/100
 }
 
 // GrowResponse charges a handler's response as it grows from one size to another. It returns an error for a large one

@@ -49,7 +49,7 @@ func plainClose(e *protocol.Error) wire.CloseCode {
 		return wire.CloseTooBig
 	case e.Code == protocol.Forbidden:
 		return wire.CloseForbidden
-	case e.Code == protocol.BacklogFull:
+	case e.Code == protocol.BacklogFull, e.Code == protocol.MemoryFull:
 		return wire.CloseOverloaded
 	case e.Code.Status() < 500 && e.Code.Status() != http.StatusTooManyRequests && e.Code != protocol.RequestTimeout:
 		return wire.CloseBadRequest

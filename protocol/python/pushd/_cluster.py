@@ -113,7 +113,7 @@ class Cluster:
             except Error as error:
                 if not error.temporary and not (proven and isinstance(error, ProxyError)):
                     raise
-                if self._current == index and error.code != "backlog_full":  # a topic is full on every node
+                if self._current == index and error.code not in ("backlog_full", "memory_full"):  # as on every node
                     self._current = (index + 1) % nodes
                 if sent.once and not _unserved(error):
                     raise
@@ -187,7 +187,7 @@ def reconnect_pause(error: Error, failures: int, nodes: int, away: float) -> flo
 
 
 def _asked_pause(error: Error, failures: int, nodes: int) -> float:
-    if error.status == 429:
+    if error.status == 429 or error.code == "memory_full":
         most = LONGEST_RETRY_AFTER
     elif isinstance(error, ProxyError):  # one proxy's outage says nothing about the next node
         most = 0 if failures % nodes else LONGEST_RETRY_AFTER

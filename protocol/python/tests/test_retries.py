@@ -36,6 +36,13 @@ class Retries(Case):
         self.assertEqual(pushd.Client([node.url, other.url]).publish("a", "").offset, 1)
         self.assertEqual((len({(seen.port, seen.query["id"][0]) for seen in node.seen}), other.seen), (1, []))
 
+    def test_a_lack_of_memory_is_retried_on_the_same_node(self):
+        self.record_pauses()
+        full = problem(503, "memory_full", retry_after_ms=1000)
+        node, other = self.node(full, full, PUBLISHED), self.node(PUBLISHED)
+        self.assertEqual(pushd.Client([node.url, other.url]).publish("a", "").offset, 1)
+        self.assertEqual((len(node.seen), other.seen), (3, []))
+
     def test_a_silent_node_is_left(self):
         self.patch("pushd._cluster.RESPONSE_TIMEOUT", 0.1)
         client = pushd.Client([self.node(HANG).url, self.node(PUBLISHED).url])

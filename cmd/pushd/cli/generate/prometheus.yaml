@@ -52,6 +52,13 @@ groups:
         annotations:
           summary: "{{label "instance"}} rejects new events: its disk is full"
           description: "Add disk space, let workers finish their backlog, or delete unneeded events with 'pushctl topics rm' or 'pushctl policies set'. The node resumes automatically."
+      - alert: PushdMemoryFull
+        expr: pushd_memory_full > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{label "instance"}} refuses new topics and scheduled events: its memory is full"
+          description: "'pushctl cluster status' and 'pushctl usage' show what grew. Add memory, or let topics expire with 'pushctl policies set'. The refusal ends automatically."
       - alert: PushdDiskStalled
         expr: pushd_disk_stalled > 0
         for: 1m
@@ -131,6 +138,20 @@ groups:
         annotations:
           summary: "The disk of {{label "instance"}} takes {{value}} s to sync"
           description: "All publishers of the partitions that the node leads wait for it."
+      - alert: PushdMemoryNearlyFull
+        expr: pushd_state_memory_bytes > 0.8 * (pushd_state_memory_limit_bytes > 0) unless on (instance, job) pushd_memory_full > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The topics and scheduled events of {{label "instance"}} are near its memory ceiling"
+          description: "At the ceiling, new ones get memory_full. 'pushctl usage' shows which prefix has the topics. Add memory, or let topics expire."
+      - alert: PushdDeduplicationWindowShort
+        expr: min by (job) (pushd_deduplication_window_seconds) < 600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Event ids are remembered for only {{value}} s"
+          description: "A node is short of memory, so a later retry can be stored twice. Add memory."
       - alert: PushdDiskNearlyFull
         expr: pushd_disk_free_bytes < 2 * pushd_disk_min_free_bytes
         for: 5m

@@ -46,6 +46,9 @@ func (l *catalogLeader) changeCluster(ctx context.Context, c protocol.ClusterCha
 		return l.beginRepair(ctx, current, c)
 	}
 	parts, err := l.rearranged(current, c)
+	if err == nil && addsReplicas(layoutOf(l, current, nil).parts, parts) {
+		err = layoutOf(l, current, l.reports(ctx)).checkMemory(parts)
+	}
 	if err != nil {
 		return changed, err
 	}

@@ -20,7 +20,13 @@ func (l *catalogLeader) place(ctx context.Context, gone map[string]bool) {
 	current := l.catalog.Current()
 	nodes, parts, unfit := l.view(current, gone)
 	reports := sync.OnceValue(func() []report { return l.reports(ctx) })
-	for _, part := range placement.Place(nodes, parts, unfit, l.cfg.Replicas) {
+	changes := placement.Place(nodes, parts, unfit, l.cfg.Replicas)
+	if addsReplicas(parts, changes) {
+		layout := layoutOf(l, current, reports())
+		layout.unfit = unfit
+		changes, _ = layout.withinMemory(changes, l.cfg.Replicas) // the status has the problems
+	}
+	for _, part := range changes {
 		if len(part.Replicas) < len(current.Partitions[part.ID]) && !allVote(reports(), part, unfit) {
 			continue // the node that is to go is still needed, if only to be named
 		}

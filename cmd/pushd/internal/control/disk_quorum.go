@@ -35,7 +35,7 @@ func (d diskSpace) room() float64 {
 	return float64(d.free) / float64(d.minimum)
 }
 
-// peerDisks has the free space of other storage nodes. It asks a node only while some replica wants to know.
+// peerDisks has the free space and the memory of other storage nodes. It asks a node only while some replica wants to know.
 type peerDisks struct {
 	n      *Controller
 	wanted chan string // node ids
@@ -48,6 +48,8 @@ type peerDisk struct {
 	diskSpace
 	asked, measured time.Time
 	ownFree         int64 // when it was asked
+
+	memory peerMemory
 }
 
 func newPeerDisks(n *Controller) *peerDisks {
@@ -104,17 +106,23 @@ func (d *peerDisks) of(id string, own diskSpace) diskSpace {
 	}
 	written := disk.ownFree - own.free // replicas write alike, so a burst outdates what is known
 	if time.Since(disk.asked) >= period || written > max(own.minimum/8, disk.free/16) {
-		disk.asked, disk.ownFree = time.Now(), own.free
-		d.known[id] = disk
-		select {
-		case d.wanted <- id:
-		default: // it is asked in the next period
-		}
+		disk.ownFree = own.free
+		d.want(id, disk)
 	}
 	if time.Since(disk.measured) >= diskStale {
 		return diskSpace{}
 	}
 	return disk.diskSpace
+}
+
+// want stores what is known of a node, and has it asked. d.mu is held.
+func (d *peerDisks) want(id string, known peerDisk) {
+	known.asked = time.Now()
+	d.known[id] = known
+	select {
+	case d.wanted <- id:
+	default: // it is asked in the next period
+	}
 }
 
 // run asks the wanted nodes until ctx ends. One that hangs does not delay the others.
@@ -138,13 +146,15 @@ func (d *peerDisks) ask(ctx context.Context, id string) {
 	if err != nil || json.Unmarshal(response, &r) != nil {
 		return
 	}
+	memory := peerMemory{r.Memory, d.n.stateSharedWith(id)}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if disk := d.known[id]; !began.Before(disk.measured) {
+		disk.memory = memory
 		disk.diskSpace, disk.measured = diskSpace{r.Free, r.MinFree}, began
 		d.known[id] = disk
 	}
 	maps.DeleteFunc(d.known, func(_ string, disk peerDisk) bool {
-		return time.Since(disk.asked) > diskStale && time.Since(disk.measured) > diskStale
+		return time.Since(disk.asked) > diskStale && time.Since(disk.measured) > diskLost
 	})
 }

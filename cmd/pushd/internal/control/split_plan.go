@@ -103,5 +103,5 @@ func (l layout) plan(result *protocol.SplitResult) error {
 	if len(shortages) > 0 {
 		return protocol.DiskFull.Errorf("not enough disk space to split, so nothing was changed: %s; add disk space, delete unneeded events, or add nodes and run 'pushctl partitions rebalance' first", strings.Join(shortages, "; "))
 	}
-	return nil
+	return l.checkMemoryForSplit(result.Partitions)
 }

@@ -57,6 +57,10 @@ func TestADeniedRowIsNotOvertakenWhenItsTopicHasRoom(t *testing.T) {
 	testDenial(t, protocol.BacklogFull)
 }
 
+func TestARowThatGetsMemoryFullHoldsUpOnlyItsTopic(t *testing.T) {
+	testDenial(t, protocol.MemoryFull)
+}
+
 func testDenial(t *testing.T, code protocol.Code) {
 	rows := []row{{event: client.Event{Topic: "a"}}, {event: client.Event{Topic: "b"}}, {event: client.Event{Topic: "a"}}}
 	calls := 0

@@ -94,7 +94,7 @@ func isDenial(err error) bool {
 // concernsTopic reports whether pushd refuses an event's topic for now, and may accept others.
 func concernsTopic(err error) bool {
 	code := protocol.CodeOf(err)
-	return code == protocol.Forbidden || code == protocol.BacklogFull
+	return code == protocol.Forbidden || code == protocol.BacklogFull || code == protocol.MemoryFull
 }
 
 // rejection returns the reason if a single event failed because of its content. That is the default for
@@ -137,6 +137,8 @@ func (e *blockedError) remedy(table Table) string {
 		return fmt.Sprintf("later rows of this topic are waiting; grant the relay pub on %s, or skip the row: UPDATE %s SET error = 'skipped' WHERE seq = %d", e.topic, table, e.seq)
 	case protocol.BacklogFull:
 		return "later rows of this topic are waiting for its consumers; 'pushctl consumers ls' shows which one lags"
+	case protocol.MemoryFull:
+		return "rows of new topics and scheduled rows are waiting for memory; 'pushctl cluster status' names the node"
 	}
 	return ""
 }

@@ -131,5 +131,5 @@ func persist(ctx context.Context, step func() error) error {
 
 func isTemporary(err error) bool {
 	e := api.ErrorOf(err)
-	return e.RetryAfter > 0 && e.Code != protocol.DiskFull
+	return e.RetryAfter > 0 && e.Code != protocol.DiskFull && e.Code != protocol.MemoryFull
 }

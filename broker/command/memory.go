@@ -1,0 +1,18 @@
+package command
+
+import (
+	"github.com/pushd/pushd/protocol/wire"
+)
+
+// ForgetIDs is the kind of an entry that shortens the deduplication window once, to [Command.Since]. It needs peer
+// protocol 15.
+const ForgetIDs Kind = 18
+
+// NoMemory is the If-Match of a proposal that its leader has refused. No topic reaches that offset, so replicas of every
+// release refuse it too, and the batch keeps its size and number.
+const NoMemory = 0xfe6d656d6f7279fe
+
+// EncodeForgetIDs returns the entry that forgets the ids from before a time, in nanoseconds since 1970.
+func EncodeForgetIDs(now, since int64) []byte {
+	return wire.AppendUvarints(appendHead(nil, ForgetIDs, now), uint64(since))
+}

@@ -1,0 +1,100 @@
+package control
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/ceiling"
+)
+
+// peerMemory is another node's account, as it was when it last responded.
+type peerMemory struct {
+	account ceiling.Account
+	shared  ceiling.State // this node's replicas of that node's partitions, at the same time
+}
+
+// estimate returns the account now that the shared replicas have another state here. Replicas grow alike, and one that lags
+// or is loading will come to hold what this node holds.
+func (m peerMemory) estimate(shared ceiling.State) ceiling.Account {
+	a := m.account
+	a.Firm = max(shared.Firm, a.Firm+shared.Firm-m.shared.Firm)
+	a.Largest = max(shared.Largest, a.Largest+shared.Largest-m.shared.Largest)
+	a.Elastic = max(0, a.Elastic+shared.Elastic-m.shared.Elastic)
+	return a
+}
+
+var _ broker.MemoryLog = (*replica)(nil)
+
+// PeerMemory implements [broker.MemoryLog].
+func (r *replica) PeerMemory() map[string]ceiling.Account {
+	n := r.disks.n
+	current := n.catalog.Current()
+	if int(r.partition) >= len(current.Partitions) {
+		return nil
+	}
+	accounts := map[string]ceiling.Account{}
+	for _, id := range current.Partitions[r.partition] {
+		if id != r.self {
+			accounts[current.Nodes[id].Name] = r.disks.memoryOf(id).estimate(n.stateSharedWith(id))
+		}
+	}
+	return accounts
+}
+
+// stateSharedWith returns the state of this node's replicas whose partitions another node has too.
+func (n *Controller) stateSharedWith(id string) ceiling.State {
+	partitions := n.catalog.Current().Partitions
+	return broker.MemoryOf(n.broker).State(func(p uint16) bool { return int(p) < len(partitions) && slices.Contains(partitions[p], id) })
+}
+
+// memoryOf returns what is known of a node's memory, and has the node asked again if that is due. A node that is down keeps
+// its account for [diskLost], or it could return to more state than it can load.
+func (d *peerDisks) memoryOf(id string) peerMemory {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	peer := d.known[id]
+	if time.Since(peer.asked) >= diskPeriod {
+		d.want(id, peer)
+	}
+	if time.Since(peer.measured) >= diskLost {
+		return peerMemory{}
+	}
+	return peer.memory
+}
+
+// memoryProblems says, for the status, whether this node is full and why.
+func (n *Controller) memoryProblems() []string {
+	memory := broker.MemoryOf(n.broker)
+	a := memory.Account()
+	if !a.Decide().Has(ceiling.RefuseGrowth) {
+		return nil
+	}
+	cause := fmt.Sprintf("its state takes %d MiB, and its ceiling is %d MiB", mibUp(a.Firm), mibUp(a.Ceiling()))
+	if a.Firm < a.Ceiling() {
+		cause = fmt.Sprintf("its live heap is near the memory limit, and its state takes %d MiB", mibUp(a.Firm))
+	}
+	return []string{fmt.Sprintf("node %s is out of memory, so its partitions refuse new topics and scheduled events: %s. It has %s. "+
+		"Add memory, raise --memory-ceiling if the node has more than its limit says, or let topics expire with 'pushctl policies set'; 'pushctl usage' shows whose they are", n.cfg.NodeName, cause, describeContents(memory.Contents()))}
+}
+
+func describeContents(c broker.Contents) string {
+	text := fmt.Sprintf("about %d topics", c.Topics)
+	if c.Prefix != "" {
+		text += fmt.Sprintf(", %d%% of them under %s", 100*c.PrefixTopics/c.Topics, c.Prefix+"**")
+	}
+	if c.PendingBytes > 0 {
+		text += fmt.Sprintf(", and %d MiB of scheduled events", mibUp(c.PendingBytes))
+	}
+	return text
+}
+
+// memoryWarnings says, for the status, whether this node has forgotten ids early.
+func (n *Controller) memoryWarnings() []string {
+	window, shortened := broker.MemoryOf(n.broker).Window()
+	if !shortened {
+		return nil
+	}
+	return []string{fmt.Sprintf("a node is short of memory, so its deduplication window is only %v, and a later retry can be stored twice; add memory", window.Truncate(time.Second))}
+}
