@@ -1,0 +1,77 @@
+//go:build release
+
+package memory
+
+import (
+	"fmt"
+	"net/http"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// runUntilStored fails if any event gets memory_full before so many are stored.
+func (s *site) runUntilStored(events int64, loads ...load) {
+	s.Helper()
+	s.runUntil(fmt.Sprint(events, " events"), func() bool { return s.stored.Load() >= events || s.refused.Load() > 0 }, loads...)
+	if s.refused.Load() > 0 {
+		s.Fatalf("got memory_full after %d events, want %d stored", s.stored.Load(), events)
+	}
+}
+
+func TestASmallNodeTakes750000TopicsAndABurst(t *testing.T) {
+	s := startSite(t, 3, 256)
+	s.createExistingTopics()
+	s.runUntilStored(750_000, uuidTopics)
+	s.runFor(5*time.Second, largeEvents)
+	s.runUntilStored(s.stored.Load()+10_000, uuidTopics)
+	s.nodes[0].restart(syscall.SIGKILL)
+	s.wantAlive()
+}
+
+func TestAFollowerWithLessMemoryIsNotKilled(t *testing.T) {
+	s := startSite(t, 1, 768, 768, 224)
+	s.runUntilRefused(longTopics)
+	s.wantProblem("node n3 is out of memory")
+	s.runFor(10*time.Second, longTopics)
+}
+
+func TestTheRemediesKillNoNode(t *testing.T) {
+	s := startSite(t, 3, 256)
+	s.runUntilRefused(longTopics)
+	for i := range int64(12) {
+		s.processes[0].Remove("/v1/topics/" + longTopic(1+i))
+	}
+	s.processes[0].WaitUpTo(5*time.Minute, "the erasure", func() error {
+		s.wantAlive()
+		if len(s.processes[0].Files("part/*/*-*.seg")) < s.partitions {
+			return fmt.Errorf("got the segments %q, want a rewritten one in each partition", s.processes[0].Files("part/*/*.seg"))
+		}
+		return nil
+	})
+	s.wantRecovery()
+}
+
+func TestFailingWebhooksKillNoNode(t *testing.T) {
+	s := startSite(t, 3, 256)
+	s.runUntilStored(10_000, failingWebhooks(190, 24))
+	s.runFor(40 * time.Second)
+}
+
+func TestScheduledEventsAreRefusedInTimeAndCanBeCanceled(t *testing.T) {
+	s := startSite(t, 6, 256)
+	s.processes[0].Change(http.MethodPost, "/v1/topics/mine/events?delay=1h&schedule_key=k", "x")
+	s.runUntilRefused(scheduledEvents)
+	s.runFor(5*time.Second, scheduledEvents)
+	s.nodes[0].restart(syscall.SIGKILL)
+	s.processes[0].Remove("/v1/topics/mine/scheduled?schedule_key=k")
+	s.wantRecovery()
+}
+
+func TestIDsKillNoNodeNorItsNextStart(t *testing.T) {
+	s := startSite(t, 12, 256)
+	s.createExistingTopics()
+	s.runUntilStored(4_500_000, eventIDs)
+	s.nodes[0].restart(syscall.SIGKILL)
+	s.runUntilStored(s.stored.Load()+100_000, eventIDs)
+}

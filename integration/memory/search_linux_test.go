@@ -1,0 +1,134 @@
+//go:build ci
+
+package memory
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pushd/pushd/integration/internal/harness"
+)
+
+const (
+	mixTime         = 6 * time.Second // for which a mix runs before its operation, and again after it
+	mixesPerCluster = 5               // since filling one takes longer than a mix
+)
+
+// operation is what an operator or a fault does to a loaded cluster.
+type operation struct {
+	name string
+	do   func(*site, *rand.Rand)
+}
+
+var operations = []operation{
+	{"a crash", func(s *site, r *rand.Rand) { s.nodes[r.IntN(len(s.nodes))].restart(syscall.SIGKILL) }},
+	{"a restart", func(s *site, r *rand.Rand) { s.nodes[r.IntN(len(s.nodes))].restart(syscall.SIGTERM) }},
+	{"a crash of all", func(s *site, _ *rand.Rand) {
+		s.wantAlive()
+		for _, n := range s.nodes {
+			n.Kill()
+		}
+		harness.ServeAll(s.processes)
+	}},
+	{"a rebuild", func(s *site, r *rand.Rand) {
+		n := s.nodes[r.IntN(len(s.nodes))]
+		n.wantAlive()
+		n.Kill()
+		for _, path := range n.Files("wal") {
+			_ = os.RemoveAll(path)
+		}
+		n.Serve()
+	}},
+	{"transfers", func(s *site, r *rand.Rand) {
+		to := s.nodes[r.IntN(len(s.nodes))].Name
+		for p := range s.partitions {
+			s.call(s.Context(), http.MethodPost, fmt.Sprintf("/v1/cluster/partitions/%d/transfer", p), fmt.Sprintf(`{"to":%q}`, to))
+		}
+	}},
+	{"a split", func(s *site, _ *rand.Rand) { // which may be refused
+		s.Logf("split: %.100s", s.call(s.Context(), http.MethodPost, "/v1/cluster/split", fmt.Sprintf(`{"partitions":%d}`, 2*s.partitions)))
+	}},
+}
+
+func number(name string, otherwise int) int {
+	n, _ := strconv.Atoi(os.Getenv(name))
+	return cmp.Or(n, otherwise)
+}
+
+// TestNoMixOfLoadsKillsANode fills three nodes of PUSHD_MIB (256), and then runs PUSHD_MIXES seeded mixes of loads and an
+// operation on them. With PUSHD_BASELINE, one node is that program, and has no limit.
+func TestNoMixOfLoadsKillsANode(t *testing.T) {
+	mixes := number("PUSHD_MIXES", 0)
+	if mixes == 0 {
+		t.Skip("takes half a minute per mix; make memory runs it")
+	}
+	harness.ReadyWithin, harness.HTTPClient.Timeout = harness.SlowWithin, harness.SlowWithin
+	for i := range (mixes + mixesPerCluster - 1) / mixesPerCluster {
+		seed := number("PUSHD_SEED", 1) + i
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			runMixes(t, rand.New(rand.NewPCG(uint64(seed), 0)))
+		})
+	}
+}
+
+func runMixes(t *testing.T, r *rand.Rand) {
+	mib := number("PUSHD_MIB", 256)
+	s := newSite(t, []int{3, 3, 6}[r.IntN(3)], mib, mib, mib)
+	baseline := os.Getenv("PUSHD_BASELINE")
+	if baseline != "" {
+		s.nodes[2].Program, s.nodes[2].mib = baseline, 16*mib
+	}
+	harness.ServeCluster(s.processes)
+	s.createExistingTopics()
+	check := s.addBystander()
+
+	filling := [][]load{{longTopics}, {longTopics}, {longTopics, scheduledEvents}, {longTopics, eventIDs}}[r.IntN(4)]
+	t.Logf("%d partitions are filled with %q", s.partitions, names(filling))
+	s.runUntil("full nodes", s.isFull, filling...)
+	for range mixesPerCluster {
+		s.runMix(r)
+	}
+	s.wantRecovery()
+	check()
+	s.wantAlive()
+}
+
+func (s *site) runMix(r *rand.Rand) {
+	all := []load{
+		longTopics, uuidTopics, scheduledEvents, eventIDs, producers, largeEvents, coldReads, deletions, backups, leases,
+		failingWebhooks(190, 24), failingWebhooks(20, 1),
+	}
+	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	mix, op := all[:2+r.IntN(3)], operations[r.IntN(len(operations))]
+	s.Logf("%q with %s", names(mix), op.name)
+	stop := s.start(mix...)
+	s.runFor(mixTime)
+	op.do(s, r)
+	s.runFor(mixTime)
+	stop()
+	for _, l := range mix {
+		if l.finish != nil {
+			l.finish(s)
+		}
+	}
+}
+
+// isFull reports whether the first node is. Beside an older release, its refusals have another code.
+func (s *site) isFull() bool {
+	return s.refused.Load() > 0 || s.other.Load() > 0 && s.processes[0].HasMetric("pushd_memory_full 1")
+}
+
+func names(loads []load) (list []string) {
+	for _, l := range loads {
+		list = append(list, l.name)
+	}
+	return list
+}
