@@ -37,6 +37,7 @@ import (
 // Others are steps of their own: <!-- browser: URL --> opens a page, <!-- shows: TEXT --> waits for text in it, or in
 // what the page's commands print, <!-- when: CMD --> until CMD succeeds, and <!-- own nodes --> at the beginning means that the page starts its nodes itself.
 // <!-- npm packages --> installs the client's development dependencies, such as React.
+// <!-- npm packages of: NAME --> installs the client, and the packages of the project testdata/NAME.
 // <!-- python packages --> selects the Python of make deps, which has aiohttp, FastAPI and uvicorn.
 // A block of text or JSON directly after commands is what they print; … stands for anything.
 func TestTheGuidesCodeWorks(t *testing.T) {
@@ -190,6 +191,8 @@ func (p *guidePage) run() {
 			p.offset = harness.FreeOffset(p.t)
 		case "npm packages":
 			npm.InstallPackages(p.t, p.dir)
+		case "npm packages of":
+			installPackagesOf(p.t, part(2), p.dir)
 		case "python packages":
 			p.path = filepath.Dir(tool.Find(p.t, filepath.Join(tool.PythonBin(), "uvicorn"))) + string(os.PathListSeparator)
 		case "browser":
