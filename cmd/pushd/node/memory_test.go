@@ -84,6 +84,9 @@ func TestAFullFollowerStopsNewTopicsAndNothingElse(t *testing.T) {
 		s.Crash(2)
 		time.Sleep(time.Minute)
 		s.wantRefusal(s.publishAt(1, "while-it-is-down", "1"), protocol.MemoryFull, "node n3-0")
+		if !s.statusSays(0, "node n3-0 is out of memory") {
+			t.Errorf("while it is down: got the status %+v", s.node(0).Status(s.Context()).Health)
+		}
 		s.Start(2)
 
 		s.putPolicy(protocol.Policy{Pattern: "users.**", MaxAge: "1s"})

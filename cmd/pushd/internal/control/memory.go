@@ -2,6 +2,7 @@ package control
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -64,19 +65,45 @@ func (d *peerDisks) memoryOf(id string) peerMemory {
 	return peer.memory
 }
 
-// memoryProblems says, for the status, whether this node is full and why.
-func (n *Controller) memoryProblems() []string {
+// fullNodes describes, by name, this node if it is full, and the others for which it refuses growth as a leader. Those may be
+// down, or just below their ceilings by their own accounts.
+func (n *Controller) fullNodes() map[string]string {
 	memory := broker.MemoryOf(n.broker)
-	a := memory.Account()
-	if !a.Decide().Has(ceiling.RefuseGrowth) {
-		return nil
+	accounts := map[string]ceiling.Account{n.cfg.NodeName: memory.Account()}
+	for _, r := range n.groups.all() {
+		if r.IsLeader() {
+			maps.Copy(accounts, r.PeerMemory())
+		}
 	}
+	maps.DeleteFunc(accounts, func(_ string, a ceiling.Account) bool { return !a.Decide().Has(ceiling.RefuseGrowth) })
+	problems := map[string]string{}
+	for name, a := range accounts {
+		problems[name] = describeFull(name, a, memory.Contents())
+	}
+	return problems
+}
+
+func describeFull(name string, a ceiling.Account, contents broker.Contents) string {
 	cause := fmt.Sprintf("its state takes %d MiB, and its ceiling is %d MiB", mibUp(a.Firm), mibUp(a.Ceiling()))
 	if a.Firm < a.Ceiling() {
 		cause = fmt.Sprintf("its live heap is near the memory limit, and its state takes %d MiB", mibUp(a.Firm))
 	}
-	return []string{fmt.Sprintf("node %s is out of memory, so its partitions refuse new topics and scheduled events: %s. It has %s. "+
-		"Add memory, raise --memory-ceiling if the node has more than its limit says, or let topics expire with 'pushctl policies set'; 'pushctl usage' shows whose they are", n.cfg.NodeName, cause, describeContents(memory.Contents()))}
+	return fmt.Sprintf("node %s is out of memory, so its partitions refuse new topics and scheduled events: %s. It has %s. "+
+		"Add memory, raise --memory-ceiling if the node has more than its limit says, or let topics expire with 'pushctl policies set'; 'pushctl usage' shows whose they are",
+		name, cause, describeContents(contents))
+}
+
+// memoryProblems has a line for each node that is full, for the status. It prefers what a node says of itself.
+func memoryProblems(reports []report, nameOf func(id string) string) []string {
+	problems := map[string]string{}
+	for _, r := range reports {
+		for name, text := range r.Full {
+			if problems[name] == "" || name == nameOf(r.Node) {
+				problems[name] = text
+			}
+		}
+	}
+	return slices.Sorted(maps.Values(problems))
 }
 
 func describeContents(c broker.Contents) string {
