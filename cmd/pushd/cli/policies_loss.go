@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"context"
 	"fmt"
 	"slices"
@@ -39,7 +40,14 @@ func (r policyChange) loss(ctx context.Context) (l loss) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxCountTime)
 	defer cancel()
-	err := eachTopic(ctx, r.client, r.pattern, func(topic protocol.TopicInfo) error { return r.count(ctx, topic, &l) })
+	checked := 0
+	err := eachTopic(ctx, r.client, r.pattern, func(topic protocol.TopicInfo) error {
+		checked++
+		return r.count(ctx, topic, &l)
+	})
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("timed out after checking %d topics; 'pushctl usage' has the totals of a prefix", checked)
+	}
 	if l.err = err; err != nil && len(r.holders) > 0 {
 		l.unfinished, l.behind = true, r.holders
 	}

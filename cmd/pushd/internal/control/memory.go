@@ -89,7 +89,7 @@ func describeFull(name string, a ceiling.Account, contents broker.Contents) stri
 		cause = fmt.Sprintf("its live heap is near the memory limit, and its state takes %d MiB", mibUp(a.Firm))
 	}
 	return fmt.Sprintf("node %s is out of memory, so its partitions refuse new topics and scheduled events: %s. It has %s. "+
-		"Add memory, raise --memory-ceiling if the node has more than its limit says, or let topics expire with 'pushctl policies set'; 'pushctl usage' shows whose they are",
+		"Add memory, raise --memory-ceiling if the node has more than its limit says, let topics expire with 'pushctl policies set', or delete them with 'pushctl topics rm'; 'pushctl usage' shows whose they are",
 		name, cause, describeContents(contents))
 }
 
