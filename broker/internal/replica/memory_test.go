@@ -10,12 +10,14 @@ import (
 	"github.com/pushd/pushd/broker/ceiling"
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/internal/scheduled"
+	"github.com/pushd/pushd/broker/topics"
 	"github.com/pushd/pushd/protocol"
 )
 
 func liveHeapBytes() int64 {
 	var stats runtime.MemStats
 	runtime.GC()
+	runtime.GC() // pools keep their contents through one collection
 	runtime.ReadMemStats(&stats)
 	return int64(stats.HeapAlloc)
 }
@@ -111,6 +113,9 @@ func TestNoEventOvertakesOneWhoseIDWasRefused(t *testing.T) {
 }
 
 func TestTheEstimateFollowsTheHeap(t *testing.T) {
+	if testing.Short() {
+		t.Skip("stores 400,000 events")
+	}
 	for name, proposal := range map[string]func(i int) command.Proposal{
 		"topics": func(i int) command.Proposal { return named(fmt.Sprintf("users.%036d", i), "1", "x") },
 		"ids":    func(i int) command.Proposal { return named("old", fmt.Sprint(i), "x") },
@@ -122,7 +127,7 @@ func TestTheEstimateFollowsTheHeap(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, before := newFixture(t), liveHeapBytes()
+			f := newFixture(t)
 			for i := 0; i < 100_000; {
 				var list []command.Proposal
 				for ; len(list) < 1000; i++ {
@@ -131,7 +136,10 @@ func TestTheEstimateFollowsTheHeap(t *testing.T) {
 				f.propose(0, list...)
 			}
 			f.p.Tend(f.now.Add(time.Minute))
-			if estimate, heap := f.p.Memory().Total(), liveHeapBytes()-before; estimate < heap*3/4 || estimate > heap*3/2 {
+			estimate, with := f.p.Memory().Total(), liveHeapBytes()
+			f.p.Close()
+			f.p.replicatedState, f.p.tail = newReplicatedState(topics.PackIdle), tail{} // measured by what that frees, since other tests leave garbage
+			if heap := with - liveHeapBytes(); estimate < heap*3/4 || estimate > heap*3/2 {
 				t.Errorf("got an estimate of %d bytes, and a heap of %d", estimate, heap)
 			}
 		})
