@@ -167,6 +167,7 @@ func New(o Options) *Broker {
 	}
 	b.spawn(b.retain)
 	b.spawn(b.tidy)
+	b.spawn(MemoryOf(b).watch)
 	b.spawn(b.watchDue)
 	if b.options.ScrubRate > 0 {
 		b.spawn(func() { b.repairs.Scrub(b.replicas, b.options.ScrubRate) })

@@ -23,7 +23,6 @@ func (b *Broker) retain() {
 			b.logTrims(p)
 			b.logCuts(p)
 		}
-		MemoryOf(b).review()
 	}
 }
 

@@ -85,6 +85,14 @@ func (m Memory) Contents() (c Contents) {
 	return c
 }
 
+// watch reviews the account until the broker closes. It shares no loop with retention, which a replay can hold up for
+// as long as it takes to fill the memory.
+func (m Memory) watch() {
+	for Pause(m.broker.running, untilTrim()) {
+		m.review()
+	}
+}
+
 // review applies the measures that concern this node alone, and logs when it becomes full or has room again.
 func (m Memory) review() {
 	b, a := m.broker, m.Account()
