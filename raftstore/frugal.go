@@ -12,6 +12,7 @@ import (
 const (
 	frugalAppendEntries = 4                      // of one append, and of one batch for the state machine
 	frugalWindowShare   = 512 << 10              // bytes of an append for which it takes a further place in the pipeline's window
+	frugalAppendBytes   = 3 << 20                // below which an append outside the pipeline gets further entries
 	largeEntryBytes     = 8 << 10                // from which an entry is not read far ahead of the state machine,
 	applyWait           = 200 * time.Millisecond // unless that takes longer than this
 	sharedFrameBytes    = 64 << 10               // above which a frame's small entries get their own memory
@@ -32,7 +33,7 @@ func (g *Group) topUp(q *raft.AppendEntriesRequest) {
 		return
 	}
 	entries, last := slices.Clone(q.Entries), min(g.LastIndex(), q.PrevLogEntry+maxAppendEntries)
-	for index := q.PrevLogEntry + uint64(len(entries)) + 1; index <= last && dataBytes(entries) < frugalWindowShare; index++ {
+	for index := q.PrevLogEntry + uint64(len(entries)) + 1; index <= last && dataBytes(entries) < frugalAppendBytes; index++ {
 		e := new(raft.Log)
 		err := g.log.GetLog(index, e)
 		if err != nil {

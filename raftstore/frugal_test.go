@@ -10,10 +10,10 @@ import (
 
 // A follower that catches up gets one append at a time, and syncs each.
 func TestAFrugalLeaderSendsFewEntriesAtOnceOnlyIfTheyAreLarge(t *testing.T) {
-	for _, entryBytes := range []int{10, frugalWindowShare / frugalAppendEntries} {
+	for _, entryBytes := range []int{10, frugalAppendBytes / frugalAppendEntries} {
 		t.Run(fmt.Sprint(entryBytes), func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
-				c := newCluster(t, 3, func(o *Options) { o.Frugal, o.SegmentBytes = true, 4<<20 })
+				c := newCluster(t, 3, func(o *Options) { o.Frugal, o.SegmentBytes = true, 16<<20 })
 				c.openAll(1)
 				c.propose(1, "warm")
 				lead := c.leader(1)
@@ -37,8 +37,8 @@ func TestAFrugalLeaderSendsFewEntriesAtOnceOnlyIfTheyAreLarge(t *testing.T) {
 					t.Fatalf("got %+v and %v, want success", response, err)
 				}
 				n, bytes := len(q.Entries), dataBytes(q.Entries) // the log may also have barriers
-				if full := n == maxAppendEntries || bytes >= frugalWindowShare; !full || dataBytes(q.Entries[:n-1]) >= frugalWindowShare {
-					t.Errorf("got %d entries with %d bytes, want an append that ends at %d entries or %d bytes", n, bytes, maxAppendEntries, frugalWindowShare)
+				if full := n == maxAppendEntries || bytes >= frugalAppendBytes; !full || dataBytes(q.Entries[:n-1]) >= frugalAppendBytes {
+					t.Errorf("got %d entries with %d bytes, want an append that ends at %d entries or %d bytes", n, bytes, maxAppendEntries, frugalAppendBytes)
 				}
 			})
 		})

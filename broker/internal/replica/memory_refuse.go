@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushd/pushd/broker/ceiling"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/dedupe"
 	"github.com/pushd/pushd/broker/internal/scheduled"
 	"github.com/pushd/pushd/protocol"
 )
@@ -29,21 +30,18 @@ func (p *Replica) Refuse(entry []byte, measures ceiling.Measures) (_ []byte, rea
 	if err != nil {
 		return entry, nil
 	}
-	reasons = p.reasonsToRefuse(c.Proposals, measures)
+	reasons = p.spoilForbidden(c.Proposals, measures)
 	if len(reasons) == 0 || slices.Max(reasons) == 0 {
 		return entry, nil
 	}
 	changed := command.AppendPublishHead(nil, c.Time, c.IDKey, len(c.Proposals))
 	for i := range c.Proposals {
-		if reasons[i] != 0 {
-			spoil(&c.Proposals[i])
-		}
 		changed = command.AppendProposal(changed, &c.Proposals[i])
 	}
 	return changed, reasons
 }
 
-func (p *Replica) reasonsToRefuse(proposals []command.Proposal, measures ceiling.Measures) []ceiling.Measures {
+func (p *Replica) spoilForbidden(proposals []command.Proposal, measures ceiling.Measures) []ceiling.Measures {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	_, ids := p.dedupe.Memory()
@@ -57,6 +55,9 @@ func (p *Replica) reasonsToRefuse(proposals []command.Proposal, measures ceiling
 			reasons[i] = ceiling.RefuseGrowth
 		case halted[q.Event.Topic], measures.Has(ceiling.RefuseIDs) && (q.Named && ids >= leastRefusedIDBytes || q.Producer != nil && results >= leastRefusedIDBytes):
 			reasons[i], halted[q.Event.Topic] = ceiling.RefuseIDs, true
+		}
+		if reasons[i] != 0 {
+			p.spoil(&proposals[i])
 		}
 	}
 	return reasons
@@ -72,16 +73,26 @@ func isReserved(topic string) bool {
 	return protocol.IsSystemTopic(topic) && !slices.ContainsFunc(unboundedSystemTopics, func(prefix string) bool { return strings.HasPrefix(topic, prefix) })
 }
 
-// spoil makes a proposal fail, unless it is a duplicate, or replaces a pending event that is at least as large.
-func spoil(q *command.Proposal) {
-	if q.Step != nil && q.Step.Action == scheduled.Restore { // it would ignore the limit
-		q.Step, q.Named = nil, false
-	}
-	if q.Step != nil {
+// spoil makes a proposal fail, unless it is a duplicate, or replaces a pending event that is at least as large. Only
+// those keep their payloads, so that a refused flood does not fill the log. p.mu is held.
+func (p *Replica) spoil(q *command.Proposal) {
+	if q.Step != nil && p.mayNeedNoRoom(q) {
 		q.Step.Limit = 0
 		return
 	}
+	if q.Step != nil {
+		q.Step, q.Named = nil, false
+	}
 	q.IfMatch, q.Event.Data = new(uint64(command.NoMemory)), nil // its headers can be part of its identity
+}
+
+// mayNeedNoRoom reports whether a step repeats one, or has the key of a pending event. p.mu is held.
+func (p *Replica) mayNeedNoRoom(q *command.Proposal) bool {
+	if q.Step.Action == scheduled.Restore { // it would ignore the limit
+		return false
+	}
+	_, repeated := p.dedupe.Find(dedupe.EventKey(q.Event.Topic, q.Step.RequestID(&q.Event)))
+	return repeated || p.pending.Get(scheduled.Name{Topic: q.Event.Topic, Key: q.Step.Key}) != nil
 }
 
 // IsRefusal reports whether an error is one with which a spoiled proposal fails. A producer's event gets a mismatch if its

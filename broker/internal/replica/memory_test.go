@@ -57,6 +57,8 @@ func TestAFullNodeRefusesOnlyWhatAddsState(t *testing.T) {
 		"a duplicate":           {named("old", "1", "x"), false},
 		"a first dead letter":   {named("$consumer.dead.mail", "8", "x"), false},
 		"a smaller replacement": {stepOf(scheduled.StoreAt, "replaced", "9", "x"), false},
+		"a larger replacement":  {stepOf(scheduled.StoreAt, "replaced", "11", "much longer"), true},
+		"a repeated schedule":   {stepOf(scheduled.StoreAt, "replaced", "2", "long"), false},
 		"a cancel":              {stepOf(scheduled.Cancel, "canceled", "10", ""), false},
 	} {
 		got := f.propose(ceiling.RefuseGrowth, c.proposal, named("old", name, "beside it"))
@@ -66,6 +68,16 @@ func TestAFullNodeRefusesOnlyWhatAddsState(t *testing.T) {
 	}
 	if pending := f.p.PendingStats(f.now); pending.Events != 1 || f.p.hasTopic("new") {
 		t.Errorf("got %d pending events, and the new topic: %v; want 1, and none", pending.Events, f.p.hasTopic("new"))
+	}
+}
+
+func TestRefusedPayloadsStayOutOfTheLog(t *testing.T) {
+	f, large := newFixture(t), strings.Repeat("x", 64<<10)
+	entry := command.AppendPublishHead(nil, f.now.UnixNano(), 0, 2)
+	entry = command.AppendProposal(entry, new(named("new", "1", large)))
+	entry = command.AppendProposal(entry, new(stepOf(scheduled.StoreAt, "key", "2", large)))
+	if refused, _ := f.p.Refuse(entry, ceiling.RefuseGrowth); len(refused) > 1<<10 {
+		t.Errorf("got an entry of %d bytes", len(refused))
 	}
 }
 
