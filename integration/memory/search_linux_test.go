@@ -63,7 +63,7 @@ func number(name string, otherwise int) int {
 }
 
 // TestNoMixOfLoadsKillsANode fills three nodes of PUSHD_MIB (256), and then runs PUSHD_MIXES seeded mixes of loads and an
-// operation on them. With PUSHD_BASELINE, one node is that program, and has no limit.
+// operation on them. With PUSHD_BASELINE, one follower is that program, and has no limit.
 func TestNoMixOfLoadsKillsANode(t *testing.T) {
 	mixes := number("PUSHD_MIXES", 0)
 	if mixes == 0 {
@@ -87,6 +87,11 @@ func runMixes(t *testing.T, r *rand.Rand) {
 		s.nodes[2].Program, s.nodes[2].mib = baseline, 16*mib
 	}
 	harness.ServeCluster(s.processes)
+	if baseline != "" { // as a leader, it would refuse nothing
+		for p := range s.partitions {
+			s.processes[0].Change(http.MethodPost, fmt.Sprintf("/v1/cluster/partitions/%d/transfer", p), fmt.Sprintf(`{"to":%q}`, s.nodes[p%2].Name))
+		}
+	}
 	s.createExistingTopics()
 	check := s.addBystander()
 
