@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushd/pushd/cmd/pushd/internal/clock"
@@ -79,10 +81,12 @@ func (s *sim) restartCutOff(i int) {
 }
 
 // hasOpenedPartitions reports whether a node has opened all that its catalog assigns to it. A node that finds its log damaged
-// starts without a catalog.
+// starts without a catalog, and one that finds a replica damaged keeps it closed until it sees a leader.
 func hasOpenedPartitions(n *Node) bool {
+	problems := strings.Join(n.probe().Report().Problems, "\n")
 	for p, replicas := range n.catalog.Current().Partitions {
-		if _, open := n.probe().Replica(uint16(p)); !open && slices.Contains(replicas, n.dir.NodeID) {
+		waits := strings.Contains(problems, "keeps its damaged files") && strings.Contains(problems, fmt.Sprint("partition ", p))
+		if _, open := n.probe().Replica(uint16(p)); !open && !waits && slices.Contains(replicas, n.dir.NodeID) {
 			return false
 		}
 	}
