@@ -71,7 +71,7 @@ var aliases = map[string][]part{
 		{"Probes", "limits#probes"},
 		{"Clocks", "troubleshooting#the-clusters-time-is-unknown-or-wrong"},
 		{"Full disks", "troubleshooting#as-free-space-runs-out"},
-		{"Erasure", "operations#deleted-events-on-disk"},
+		{"Erasure", "erasing#deleted-events-on-disk"},
 		{"During a split", "sizing#failures-and-changes-during-a-split"},
 		{"Backups", "backup#backups-and-restores-in-detail"},
 		{"No replica has every event", "troubleshooting#no-replica-has-every-event"},

@@ -29,8 +29,10 @@ func TestReleasedAddressesKeepWorking(t *testing.T) {
 		"dashboard":         "public-dashboard",
 		"event-types":       "topics types payloads all-fields-of-an-event",
 		"from-pusher":       "steps differences",
+		"history":           "erase-an-event erase-a-user delete delete-by-pattern",
 		"laravel":           "troubleshooting",
 		"moving":            "from-pusher-ably-or-socketio from-centrifugo from-nchan from-mercure from-nats-jetstream from-svix",
+		"operations":        "deleted-events-on-disk",
 		"proof":             "simulation real-processes releases",
 		"edge-cases": `publishing cloudevents cursors gaps polls without-a-quorum retention-and-deletion presence webhooks
 			registration delivery dead-letters inbound-webhooks workers web-push authentication javascript-client go-client outbox
