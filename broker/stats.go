@@ -32,8 +32,7 @@ func (b *Broker) Stats() Stats {
 	}
 	for _, p := range b.replicas() {
 		s.OldestUnerased = max(s.OldestUnerased, p.OldestUnerased())
-		count, _ := p.TopicCount()
-		s.Topics += count
+		s.Topics += p.TopicCount()
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

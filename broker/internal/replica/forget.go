@@ -96,10 +96,18 @@ func (p *Replica) allKnown() iter.Seq[*topics.Topic] {
 // Unused yields the topics that have been empty or deleted for long, in batches that fit into a log entry. A batch is
 // valid until the next one.
 func (p *Replica) Unused(now time.Time) iter.Seq[[]command.UnusedTopic] {
+	return inForgetBatches(func(list []command.UnusedTopic, first uint32) ([]command.UnusedTopic, bool) {
+		return p.unusedTopics(list, first, now)
+	})
+}
+
+// inForgetBatches yields what appendChunk finds in each chunk of topics, until that reports the last one.
+func inForgetBatches(appendChunk func(list []command.UnusedTopic, first uint32) (_ []command.UnusedTopic, more bool)) iter.Seq[[]command.UnusedTopic] {
 	return func(yield func([]command.UnusedTopic) bool) {
 		var list []command.UnusedTopic
 		for first, more := uint32(0), true; more; first += topics.ChunkSlots {
-			if list, more = p.unusedTopics(list, first, now); len(list) >= forgetBatch || len(list) > 0 && !more {
+			list, more = appendChunk(list, first)
+			if len(list) >= forgetBatch || len(list) > 0 && !more {
 				if !yield(list) {
 					return
 				}

@@ -34,11 +34,7 @@ func (p *Replica) Refuse(entry []byte, measures ceiling.Measures) (_ []byte, rea
 	if len(reasons) == 0 || slices.Max(reasons) == 0 {
 		return entry, nil
 	}
-	changed := command.AppendPublishHead(nil, c.Time, c.IDKey, len(c.Proposals))
-	for i := range c.Proposals {
-		changed = command.AppendProposal(changed, &c.Proposals[i])
-	}
-	return changed, reasons
+	return appendUnfinished(nil, &c), reasons
 }
 
 func (p *Replica) spoilForbidden(proposals []command.Proposal, measures ceiling.Measures) []ceiling.Measures {

@@ -56,23 +56,15 @@ func (p *Replica) noteWindowFrom(since int64) {
 // Purgeable yields the topics that can be forgotten early, in batches that fit into a log entry: the deleted ones, and the
 // empty ones whose ids are older than the shortest window. A batch is valid until the next one.
 func (p *Replica) Purgeable(now time.Time) iter.Seq[[]command.UnusedTopic] {
-	return func(yield func([]command.UnusedTopic) bool) {
-		var list []command.UnusedTopic
-		for first, more := uint32(0), true; more; first += topics.ChunkSlots {
-			p.budget.step(func() { list, more = p.purgeableTopics(list, first, now) })
-			if len(list) >= forgetBatch || len(list) > 0 && !more {
-				if !yield(list) {
-					return
-				}
-				list = list[:0]
-			}
-		}
-	}
+	return inForgetBatches(func(list []command.UnusedTopic, first uint32) (_ []command.UnusedTopic, more bool) {
+		p.budget.step(func() { list, more = p.purgeableTopics(list, first, now) })
+		return list, more
+	})
 }
 
 // purgeableTopics appends those of one chunk, and reports whether more chunks follow.
 func (p *Replica) purgeableTopics(list []command.UnusedTopic, first uint32, now time.Time) (_ []command.UnusedTopic, more bool) {
-	quietUpTo, minute := p.memory.ages.before(dedupe.ShortestWindow), int32(now.Unix()/60)
+	quietUpTo, minute := p.memory.ages.before(dedupe.ShortestWindow), topics.Minute(now)
 	forgottenUpTo := p.memory.ages.before(dedupe.Window)
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -17,11 +17,16 @@ func (p *Replica) GrantReserve(entry []byte) []byte {
 	if err != nil || !p.raiseLimits(c.Proposals) {
 		return entry
 	}
-	granted := command.AppendPublishHead(make([]byte, 0, len(entry)), c.Time, c.IDKey, len(c.Proposals))
+	return appendUnfinished(make([]byte, 0, len(entry)), &c)
+}
+
+// appendUnfinished encodes a publish command again, after its leader has changed some proposals.
+func appendUnfinished(dst []byte, c *command.Command) []byte {
+	dst = command.AppendPublishHead(dst, c.Time, c.IDKey, len(c.Proposals))
 	for i := range c.Proposals {
-		granted = command.AppendProposal(granted, &c.Proposals[i])
+		dst = command.AppendProposal(dst, &c.Proposals[i])
 	}
-	return granted
+	return dst
 }
 
 func (p *Replica) raiseLimits(proposals []command.Proposal) (raised bool) {

@@ -40,7 +40,7 @@ func (f *fixture) loadedTopics() (n int) {
 func TestLookingAtIdleTopicsLeavesThemPacked(t *testing.T) {
 	const n = 4 * topics.ChunkSlots
 	f := idleFixture(t, n)
-	if count, heap := f.p.TopicCount(); count != n || heap > 80*n {
+	if count, heap := f.p.TopicCount(), f.p.topics.Bytes(); count != n || heap > 80*n {
 		t.Errorf("got %d topics in %d bytes, want %d in at most %d", count, heap, n, 80*n)
 	}
 	jobs := selectorsOf(f, "job.*")

@@ -9,11 +9,11 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// TopicCount returns the number of topics in memory, which includes deleted ones, and an estimate of their heap.
-func (p *Replica) TopicCount() (count int, bytes int64) {
+// TopicCount returns the number of topics in memory, which includes deleted ones.
+func (p *Replica) TopicCount() int {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return p.topics.Len(), p.topics.Bytes()
+	return p.topics.Len()
 }
 
 // eachNamed visits the topics whose names begin with prefix and come after another name, in order, until f returns
