@@ -4,6 +4,7 @@ package memory
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -20,6 +21,9 @@ const (
 	mixTime         = 6 * time.Second // for which a mix runs before its operation, and again after it
 	mixesPerCluster = 5               // since filling one takes longer than a mix
 )
+
+// baseline is the program of an earlier release, or "".
+var baseline = os.Getenv("PUSHD_BASELINE")
 
 // operation is what an operator or a fault does to a loaded cluster.
 type operation struct {
@@ -82,15 +86,12 @@ func TestNoMixOfLoadsKillsANode(t *testing.T) {
 func runMixes(t *testing.T, r *rand.Rand) {
 	mib := number("PUSHD_MIB", 256)
 	s := newSite(t, []int{3, 3, 6}[r.IntN(3)], mib, mib, mib)
-	baseline := os.Getenv("PUSHD_BASELINE")
 	if baseline != "" {
 		s.nodes[2].Program, s.nodes[2].mib = baseline, 16*mib
 	}
 	harness.ServeCluster(s.processes)
-	if baseline != "" { // as a leader, it would refuse nothing
-		for p := range s.partitions {
-			s.processes[0].Change(http.MethodPost, fmt.Sprintf("/v1/cluster/partitions/%d/transfer", p), fmt.Sprintf(`{"to":%q}`, s.nodes[p%2].Name))
-		}
+	if baseline != "" {
+		s.leadWithThisBuild()
 	}
 	s.createExistingTopics()
 	check := s.addBystander()
@@ -116,7 +117,7 @@ func (s *site) runMix(r *rand.Rand) {
 	s.Logf("%q with %s", names(mix), op.name)
 	stop := s.start(mix...)
 	s.runFor(mixTime)
-	op.do(s, r)
+	s.perform(op, r)
 	s.runFor(mixTime)
 	stop()
 	for _, l := range mix {
@@ -124,6 +125,43 @@ func (s *site) runMix(r *rand.Rand) {
 			l.finish(s)
 		}
 	}
+}
+
+// perform runs an operation beside the loads. An earlier release refuses nothing as a leader, and any operation can make it
+// one, so with a baseline the batches wait until it is a follower again.
+func (s *site) perform(op operation, r *rand.Rand) {
+	if baseline != "" {
+		s.publishing.Lock()
+		defer s.publishing.Unlock()
+	}
+	began := time.Now()
+	op.do(s, r)
+	s.Logf("%s took %v", op.name, time.Since(began).Round(time.Second))
+	if baseline != "" {
+		s.leadWithThisBuild()
+	}
+}
+
+// leadWithThisBuild gives all partitions to the first two nodes, after any split has ended.
+func (s *site) leadWithThisBuild() {
+	node := s.processes[0]
+	node.Wait("leaders of this build", func() error {
+		status, err := node.Status()
+		if err != nil {
+			return err
+		}
+		if status.Splitting || status.Spreading {
+			return errors.New(status.SplitProgress)
+		}
+		for _, p := range status.Partitions {
+			to := s.nodes[p.ID%2].Name
+			code, body, err := node.Do(s.Context(), http.MethodPost, fmt.Sprintf("/v1/cluster/partitions/%d/transfer", p.ID), fmt.Sprintf(`{"to":%q}`, to))
+			if err != nil || code >= http.StatusBadRequest {
+				return fmt.Errorf("status %d, %v: %s", code, err, body)
+			}
+		}
+		return nil
+	})
 }
 
 // isFull reports whether the first node is. Beside an older release, its refusals have another code.

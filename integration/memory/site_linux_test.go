@@ -26,6 +26,8 @@ type site struct {
 	processes  []*harness.Process
 	partitions int
 
+	publishing sync.RWMutex // read-locked by each batch of a load
+
 	serial  atomic.Int64 // of the last topic or id
 	stored  atomic.Int64 // events of the loads
 	refused atomic.Int64 // with memory_full
@@ -87,6 +89,8 @@ func (s *site) publish(ctx context.Context, events int, line func(n int64) strin
 	for last := s.serial.Add(int64(events)); events > 0; events-- {
 		batch.WriteString(line(last-int64(events)+1) + "\n")
 	}
+	s.publishing.RLock()
+	defer s.publishing.RUnlock()
 	s.call(ctx, http.MethodPost, "/v1/events", batch.String(), append(header, "Content-Type", "application/x-ndjson")...)
 }
 
