@@ -194,7 +194,7 @@ func startCluster(t testing.TB, over network, n int, opts func(*Options)) *clust
 }
 
 // memoryCluster has three nodes on file systems in memory. They rebuild what is damaged.
-func memoryCluster(t *testing.T) *cluster {
+func memoryCluster(t *testing.T, adjustments ...func(*Options)) *cluster {
 	c := newCluster(t, 0, nil)
 	disks := map[string]*memdisk.FS{}
 	c.opts = func(o *Options) {
@@ -203,6 +203,9 @@ func memoryCluster(t *testing.T) *cluster {
 		}
 		o.FS, o.SegmentBytes = disks[o.NodeID], 64<<10
 		o.Rebuild = func(error) error { return nil }
+		for _, adjust := range adjustments {
+			adjust(o)
+		}
 	}
 	c.disk = func(id string) *memdisk.FS { return disks[id] }
 	for i := range 3 {

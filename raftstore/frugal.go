@@ -12,7 +12,7 @@ import (
 const (
 	frugalAppendEntries = 4                      // of one append, and of one batch for the state machine
 	frugalWindowShare   = 512 << 10              // bytes of an append for which it takes a further place in the pipeline's window
-	frugalAppendBytes   = 3 << 20                // below which an append outside the pipeline gets further entries
+	frugalAppendBytes   = 3 << 20                // below which a full append gets further entries
 	largeEntryBytes     = 8 << 10                // from which an entry is not read far ahead of the state machine,
 	applyWait           = 200 * time.Millisecond // unless that takes longer than this
 	sharedFrameBytes    = 64 << 10               // above which a frame's small entries get their own memory
@@ -26,8 +26,8 @@ func (o *Options) appendEntries() int {
 	return maxAppendEntries
 }
 
-// topUp adds further entries to a full append while it is small. A follower that catches up syncs each append before it
-// gets the next. hashicorp/raft continues after the entries that q has on return.
+// topUp adds further entries to a full append while it is small, since a follower gets only so many appends per sync or
+// round trip. hashicorp/raft continues after the entries that q has on return.
 func (g *Group) topUp(q *raft.AppendEntriesRequest) {
 	if !g.store.opts.Frugal || len(q.Entries) < frugalAppendEntries {
 		return

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -43,4 +44,23 @@ func TestAFrugalLeaderSendsFewEntriesAtOnceOnlyIfTheyAreLarge(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAFrugalPipelineFillsItsAppendsWithSmallEntries(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		const sync, syncs = 100 * time.Millisecond, 10
+		c := memoryCluster(t, func(o *Options) { o.Frugal, o.SegmentBytes = true, 1<<20 })
+		c.openAll(1)
+		c.propose(1, "warm")
+		slow := c.otherThan(c.leader(1))
+		defer c.delaySyncs(sync, slow)()
+		for i := range syncs * sync / time.Millisecond {
+			c.propose(1, fmt.Sprint(int(i)))
+			time.Sleep(time.Millisecond)
+		}
+		const unfilled = syncs * pipelineWindow * frugalAppendEntries // if each sync took a whole window
+		if got := c.nodes[slow].groups[1].Applied(); got <= unfilled {
+			t.Errorf("the slow follower has applied %d entries, want more than %d", got, unfilled)
+		}
+	})
 }
