@@ -15,7 +15,10 @@ import (
 	"github.com/pushd/pushd/broker/topics"
 )
 
-const maxStateBytes = 4 << 30
+const (
+	maxStateBytes   = 4 << 30
+	smallStateBytes = 1 << 20 // below which a state is replaced without waiting for other replicas
+)
 
 // SegmentPath returns the path of a segment with the given file name.
 func (p *Replica) SegmentPath(name string) string { return filepath.Join(p.dir, name) }
@@ -28,6 +31,10 @@ func (p *Replica) Restore(state io.Reader, dir string) error {
 	section, err := stateSection(state)
 	if err != nil {
 		return fmt.Errorf("read the snapshot: %w", err)
+	}
+	if p.Memory().Firm >= smallStateBytes { // it stays until the end, and the ceiling leaves room for one second copy
+		p.budget.restores <- struct{}{}
+		defer func() { <-p.budget.restores }()
 	}
 	p.memory.loading.Store(section.Size()) // about what it takes once decoded
 	defer p.memory.loading.Store(0)
