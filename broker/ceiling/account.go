@@ -9,12 +9,16 @@ type State struct {
 	Firm    int64 `json:"firm"`    // topics, pending events and whatever else stays until a user or a policy removes it
 	Largest int64 `json:"largest"` // the firm state of the largest replica
 	Elastic int64 `json:"elastic"` // what gives way or has a small bound, such as older event ids and the indexes of growing segments
+	IDs     int64 `json:"ids"`     // the part of Elastic that a shorter deduplication window could free
 	Loading int64 `json:"-"`       // what a snapshot that is being restored is about to take
 }
 
 // Add returns the state of s and other together.
 func (s State) Add(other State) State {
-	return State{Firm: s.Firm + other.Firm, Largest: max(s.Largest, other.Largest), Elastic: s.Elastic + other.Elastic, Loading: s.Loading + other.Loading}
+	return State{
+		Firm: s.Firm + other.Firm, Largest: max(s.Largest, other.Largest),
+		Elastic: s.Elastic + other.Elastic, IDs: s.IDs + other.IDs, Loading: s.Loading + other.Loading,
+	}
 }
 
 // Total returns the firm and the elastic bytes.

@@ -23,18 +23,20 @@ const (
 func (m Measures) Has(measure Measures) bool { return m&measure != 0 }
 
 // rules has a row per measure, which applies once a part of the state has reached the ceiling plus a margin. Margins are
-// quarters of the spare memory, and so 14 MiB at most.
+// quarters of the spare memory, and so 14 MiB at most. A measure against ids would free too little unless they take at
+// least half of its margin.
 var rules = []struct {
-	measure Measures
-	counts  func(State) int64
-	margin  int64
+	measure    Measures
+	counts     func(State) int64
+	margin     int64
+	againstIDs bool
 }{
-	{Economize, State.peak, -2},
-	{PurgeEarly, firm, -1},
-	{RefuseGrowth, firm, 0},
-	{ShortenWindow, State.Total, 1},
-	{RefuseIDs, State.Total, 2},
-	{RefuseReplicas, firm, 2},
+	{Economize, State.peak, -2, false},
+	{PurgeEarly, firm, -1, false},
+	{RefuseGrowth, firm, 0, false},
+	{ShortenWindow, State.Total, 1, true},
+	{RefuseIDs, State.Total, 2, true},
+	{RefuseReplicas, firm, 2, false},
 }
 
 func firm(s State) int64 { return s.Firm }
@@ -51,7 +53,8 @@ func (a Account) Decide() (m Measures) {
 	}
 	quarter := min(a.spare(), ceiling/2) / 4
 	for _, r := range rules {
-		if r.counts(a.State) >= ceiling+r.margin*quarter {
+		margin := r.margin * quarter
+		if r.counts(a.State) >= ceiling+margin && (!r.againstIDs || a.IDs >= margin/2) {
 			m |= r.measure
 		}
 	}

@@ -8,9 +8,10 @@ import (
 
 const mib = 1 << 20
 
-// nodeOf returns the account of a node with so many MiB, whose state is spread over some replicas.
+// nodeOf returns the account of a node with so many MiB, whose state is spread over some replicas. Its elastic
+// state is ids.
 func nodeOf(memoryMiB, replicas, firm, elastic int64) Account {
-	return Account{State{Firm: firm, Largest: firm / replicas, Elastic: elastic}, Limits{Runtime: memoryMiB * mib / 100 * 85}}
+	return Account{State{Firm: firm, Largest: firm / replicas, Elastic: elastic, IDs: elastic}, Limits{Runtime: memoryMiB * mib / 100 * 85}}
 }
 
 func TestMeasuresBeginInTheirOrder(t *testing.T) {
@@ -25,11 +26,21 @@ func TestMeasuresBeginInTheirOrder(t *testing.T) {
 		{109, 0, Economize | PurgeEarly | RefuseGrowth},
 		{20, 105, Economize | ShortenWindow},
 		{20, 120, Economize | ShortenWindow | RefuseIDs},
-		{140, 0, Economize | PurgeEarly | RefuseGrowth | ShortenWindow | RefuseIDs | RefuseReplicas},
+		{140, 1, Economize | PurgeEarly | RefuseGrowth | RefuseReplicas},
+		{140, 7, Economize | PurgeEarly | RefuseGrowth | ShortenWindow | RefuseReplicas},
+		{140, 14, Economize | PurgeEarly | RefuseGrowth | ShortenWindow | RefuseIDs | RefuseReplicas},
 	} {
 		if got := nodeOf(256, 3, c.firmMiB*mib, c.elasticMiB*mib).Decide(); got != c.want {
 			t.Errorf("%d MiB firm and %d MiB elastic: got %06b, want %06b", c.firmMiB, c.elasticMiB, got, c.want)
 		}
+	}
+}
+
+func TestIDsDoNotPayForOtherElasticState(t *testing.T) {
+	a := nodeOf(256, 12, 109*mib, 46*mib) // the tombstones of 12 replicas
+	a.IDs = mib
+	if got := a.Decide(); got.Has(ShortenWindow | RefuseIDs) {
+		t.Errorf("got %06b, want no measure against ids", got)
 	}
 }
 

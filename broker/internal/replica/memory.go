@@ -60,9 +60,10 @@ func (p *Replica) measureMemory() {
 	firmProducers, elasticProducers := p.producers.Memory()
 	idle := p.topics.IdleBytes()
 	s := ceiling.State{
-		Firm:    idle + int64(p.pending.Stats(0).Bytes) + firmIDs + firmProducers,
-		Elastic: max(0, p.topics.Bytes()-idle) + elasticIDs + elasticProducers,
+		Firm: idle + int64(p.pending.Stats(0).Bytes) + firmIDs + firmProducers,
+		IDs:  elasticIDs + elasticProducers,
 	}
+	s.Elastic = s.IDs + max(0, p.topics.Bytes()-idle)
 	s.Elastic += int64(len(p.tombstones.ByName)) * tombstoneBytes // they are few; as firm state, they would undo a deletion
 	for _, file := range p.segments {
 		if file.Sealed() {
