@@ -146,7 +146,7 @@ func (d *peerDisks) ask(ctx context.Context, id string) {
 	if err != nil || json.Unmarshal(response, &r) != nil {
 		return
 	}
-	memory := peerMemory{r.Memory, d.n.stateSharedWith(id)}
+	memory := d.n.followMemory(id, r.Memory)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if disk := d.known[id]; !began.Before(disk.measured) {

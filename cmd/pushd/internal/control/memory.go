@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pushd/pushd/broker"
@@ -12,17 +13,28 @@ import (
 
 // peerMemory is another node's account, as it was when it last responded.
 type peerMemory struct {
-	account ceiling.Account
-	shared  ceiling.State // this node's replicas of that node's partitions, at the same time
+	account  ceiling.Account
+	followed []uint16      // that node's partitions whose replicas here were current then; others grow by what it has already
+	before   ceiling.State // of those replicas, then
 }
 
-// estimate returns the account now that the shared replicas have another state here. Replicas grow alike, and one that lags
-// or is loading will come to hold what this node holds.
-func (m peerMemory) estimate(shared ceiling.State) ceiling.Account {
+// followMemory returns what is known of a node that has just reported its account.
+func (n *Controller) followMemory(id string, account ceiling.Account) peerMemory {
+	followed := slices.DeleteFunc(n.partitionsOf(id), func(p uint16) bool {
+		r, open := n.groups.get(p)
+		return !open || !r.current.Load()
+	})
+	return peerMemory{account, followed, n.stateOf(followed)}
+}
+
+// estimate returns the account by the present state of this node's replicas: the followed ones, and all that it shares with
+// that node. Replicas grow alike, and one that lags or is loading will come to hold what this node holds.
+func (m peerMemory) estimate(followed, shared ceiling.State) ceiling.Account {
 	a := m.account
-	a.Firm = max(shared.Firm, a.Firm+shared.Firm-m.shared.Firm)
-	a.Largest = max(shared.Largest, a.Largest+shared.Largest-m.shared.Largest)
-	a.Elastic = max(0, a.Elastic+shared.Elastic-m.shared.Elastic)
+	a.Firm = max(shared.Firm, a.Firm+followed.Firm-m.before.Firm)
+	a.Largest = max(shared.Largest, a.Largest+followed.Largest-m.before.Largest)
+	a.Elastic = max(0, a.Elastic+followed.Elastic-m.before.Elastic)
+	a.IDs = max(0, a.IDs+followed.IDs-m.before.IDs)
 	return a
 }
 
@@ -38,16 +50,26 @@ func (r *replica) PeerMemory() map[string]ceiling.Account {
 	accounts := map[string]ceiling.Account{}
 	for _, id := range current.Partitions[r.partition] {
 		if id != r.self {
-			accounts[current.Nodes[id].Name] = r.disks.memoryOf(id).estimate(n.stateSharedWith(id))
+			m := r.disks.memoryOf(id)
+			accounts[current.Nodes[id].Name] = m.estimate(n.stateOf(m.followed), n.stateOf(n.partitionsOf(id)))
 		}
 	}
 	return accounts
 }
 
-// stateSharedWith returns the state of this node's replicas whose partitions another node has too.
-func (n *Controller) stateSharedWith(id string) ceiling.State {
-	partitions := n.catalog.Current().Partitions
-	return broker.MemoryOf(n.broker).State(func(p uint16) bool { return int(p) < len(partitions) && slices.Contains(partitions[p], id) })
+// partitionsOf returns the partitions of which the catalog gives a node a replica.
+func (n *Controller) partitionsOf(id string) (list []uint16) {
+	for p, replicas := range n.catalog.Current().Partitions {
+		if slices.Contains(replicas, id) {
+			list = append(list, uint16(p))
+		}
+	}
+	return list
+}
+
+// stateOf returns the state of this node's replicas of some partitions.
+func (n *Controller) stateOf(partitions []uint16) ceiling.State {
+	return broker.MemoryOf(n.broker).State(func(p uint16) bool { return slices.Contains(partitions, p) })
 }
 
 // memoryOf returns what is known of a node's memory, and has the node asked again if that is due. A node that is down keeps
@@ -76,9 +98,9 @@ func (n *Controller) fullNodes() map[string]string {
 		}
 	}
 	maps.DeleteFunc(accounts, func(_ string, a ceiling.Account) bool { return !a.Decide().Has(ceiling.RefuseGrowth) })
-	problems := map[string]string{}
+	problems, contents := map[string]string{}, sync.OnceValue(memory.Contents)
 	for name, a := range accounts {
-		problems[name] = describeFull(name, a, memory.Contents())
+		problems[name] = describeFull(name, a, contents())
 	}
 	return problems
 }
