@@ -23,10 +23,11 @@ type listedTopics struct {
 	runs   map[uint64]savedRun // by key, of the topics that have had a gap
 }
 
-// savedRun is the events after a topic's last gap. A restore keeps only those, unless there are none.
-type savedRun struct{ after, last uint64 }
-
-func (r savedRun) events() uint64 { return max(r.last, r.after) - r.after }
+// savedRun is the events that a restore keeps of a topic with gaps: those after the last gap that an event follows.
+type savedRun struct {
+	gapEnd uint64 // the last offset of the last gap
+	events uint64
+}
 
 // topicMark has two flags and an offset: the topic's last listed one, or a higher one that was read before the list
 // was complete.
@@ -75,7 +76,7 @@ func (l *listedTopics) allRead() bool { return l.unread == 0 }
 func (l *listedTopics) passEvent(e *protocol.Event) (late bool) {
 	key := l.key(e.Topic, e.Epoch)
 	if run, cut := l.runs[key]; cut {
-		l.runs[key] = savedRun{run.after, e.Offset}
+		l.runs[key] = savedRun{run.gapEnd, max(e.Offset, run.gapEnd) - run.gapEnd}
 	}
 	mark := l.marks[key]
 	if e.Offset < mark.offset() {
@@ -99,15 +100,15 @@ func (l *listedTopics) passEvent(e *protocol.Event) (late bool) {
 // beginRun notes a gap before the events of its page are passed.
 func (l *listedTopics) beginRun(g *protocol.Gap) {
 	key := l.key(g.Topic, g.Epoch)
-	if run := l.runs[key]; g.To > run.after {
-		l.runs[key] = savedRun{g.To, run.last}
+	if run := l.runs[key]; g.To > run.gapEnd {
+		l.runs[key] = savedRun{g.To, run.events}
 	}
 }
 
 // hasCutTopics reports whether a restore would discard the saved beginning of some topic, or lack it.
 func (l *listedTopics) hasCutTopics() bool {
 	for _, run := range l.runs {
-		if run.events() > 0 {
+		if run.events > 0 {
 			return true
 		}
 	}
@@ -117,7 +118,7 @@ func (l *listedTopics) hasCutTopics() bool {
 // lacksMost reports whether a restore would have less than half of what a topic has now, because of a gap.
 func (l *listedTopics) lacksMost(t *protocol.TopicInfo) bool {
 	key := l.key(t.Topic, t.Epoch)
-	saved := l.runs[key].events()
+	saved := l.runs[key].events
 	return t.Events > 0 && l.missed[key] || saved > 0 && 2*saved < t.Events
 }
 

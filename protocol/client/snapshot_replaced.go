@@ -33,7 +33,7 @@ func (b *backup) passExpired(ctx context.Context) error {
 }
 
 // saveReplacements reads on until it is up to date, for the topics most of whose events were replaced by newer ones.
-// Publishers may prevent that, so it has a budget. Afterwards, the missed topics are those of which it got no event.
+// Publishers may prevent that, so it has a budget. Afterwards, the missed topics are those that it still lacks most of.
 func (b *backup) saveReplacements(ctx context.Context) error {
 	if len(b.topics.missed) == 0 && !b.topics.hasCutTopics() {
 		return nil
@@ -51,10 +51,10 @@ func (b *backup) saveReplacements(ctx context.Context) error {
 	}
 	if b.pages < lastPage {
 		clear(b.topics.missed) // the read is up to date, so the rest had no events
+		return nil
 	}
-	if len(b.topics.missed) > 0 {
-		_, _, _, err = b.findReplaced(ctx)
-	}
+	lacking, _, _, err := b.findReplaced(ctx)
+	maps.Copy(b.topics.missed, lacking)
 	return err
 }
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -169,6 +170,35 @@ func TestABackupHasAtLeastHalfOfABusyTopic(t *testing.T) {
 		}
 		if replaced > 1 && replaced < retained/2 && saved == retained {
 			t.Errorf("%d events replaced: the backup read on, although it had most of the topic", replaced)
+		}
+	}
+}
+
+func TestABackupCountsATopicThatItCouldNotReadHalfOf(t *testing.T) {
+	const retained = 20
+	for name, c := range map[string]struct{ burstReads, unsaved int }{"a short burst": {20, 0}, "a lasting one": {math.MaxInt, 1}} {
+		var s backupSource
+		s.publish("a", "a", "a", "a", "a")
+		s.publish(slices.Repeat([]string{"orders"}, retained)...)
+		s.onceListed(func() {
+			s.publish(slices.Repeat([]string{"orders"}, 12)...)
+			s.expireOldest("orders", 12)
+		})
+		onList, reads := s.before, -14 // the burst begins when the backup reads on
+		s.before = func(path string) {
+			onList(path)
+			if path != "/v1/events" {
+				return
+			}
+			reads++
+			if reads > 0 && reads < c.burstReads {
+				s.publish("orders", "orders", "orders")
+				s.expireOldest("orders", s.topics()["orders"].LastOffset-retained)
+			}
+		}
+		s.backUp(t, BackupOptions{Webhooks: true})
+		if s.result.UnsavedTopics != c.unsaved {
+			t.Errorf("%s: got %d unsaved topics, want %d", name, s.result.UnsavedTopics, c.unsaved)
 		}
 	}
 }

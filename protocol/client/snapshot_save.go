@@ -59,7 +59,7 @@ type BackupResult struct {
 	Scheduled   int    `json:"scheduled,omitempty"` // pending events, which Events excludes
 
 	// UnsavedTopics counts the topics whose events were replaced faster than the backup could read. The snapshot is
-	// valid, but may lack these topics, or have only older events of them.
+	// valid, but may lack these topics, or have only a few or older events of them.
 	UnsavedTopics int `json:"unsaved_topics,omitempty"`
 }
 
