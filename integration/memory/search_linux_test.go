@@ -4,7 +4,6 @@ package memory
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -142,23 +141,24 @@ func (s *site) perform(op operation, r *rand.Rand) {
 	}
 }
 
-// leadWithThisBuild gives all partitions to the first two nodes, after any split has ended.
+// leadWithThisBuild gives all partitions to the first two nodes, and waits until it has stayed so. A join or a split ends with
+// a rebalance, which undoes a transfer.
 func (s *site) leadWithThisBuild() {
-	node := s.processes[0]
+	const stable = 3 * time.Second
+	node, changed := s.processes[0], time.Now()
 	node.Wait("leaders of this build", func() error {
 		status, err := node.Status()
 		if err != nil {
 			return err
 		}
-		if status.Splitting || status.Spreading {
-			return errors.New(status.SplitProgress)
-		}
 		for _, p := range status.Partitions {
-			to := s.nodes[p.ID%2].Name
-			code, body, err := node.Do(s.Context(), http.MethodPost, fmt.Sprintf("/v1/cluster/partitions/%d/transfer", p.ID), fmt.Sprintf(`{"to":%q}`, to))
-			if err != nil || code >= http.StatusBadRequest {
-				return fmt.Errorf("status %d, %v: %s", code, err, body)
+			if to := s.nodes[p.ID%2].Name; p.Leader != to || status.Splitting || status.Spreading {
+				s.call(s.Context(), http.MethodPost, fmt.Sprintf("/v1/cluster/partitions/%d/transfer", p.ID), fmt.Sprintf(`{"to":%q}`, to))
+				changed = time.Now()
 			}
+		}
+		if time.Since(changed) < stable {
+			return fmt.Errorf("got the partitions %+v", status.Partitions)
 		}
 		return nil
 	})
