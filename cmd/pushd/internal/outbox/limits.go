@@ -22,7 +22,7 @@ const (
 	maxReasonBytes = 1000
 	maxNameBytes   = 63 // of a user or database; PostgreSQL truncates longer ones
 
-	maxDenials       = 32   // denied topics per round, each of which costs a request
+	maxDenials       = 32   // requests per round that end in a denial
 	maxSkippedTopics = 1000 // that a sweep's queries exclude; it pages through the rows of others
 	minSweepPause    = time.Second
 	maxSweepPause    = time.Minute

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
+	"github.com/pushd/pushd/protocol/wire"
 )
 
 // PublishFunc has the contract of [client.Client.PublishBatch]. It must not wait for a full topic.
@@ -19,7 +20,14 @@ type PublishFunc func(context.Context, []client.Event) ([]protocol.Published, er
 // example), so a row is rejected only after it has failed alone.
 type publisher struct {
 	send PublishFunc
-	size int // of the next batch: 1 after an error, doubled after a success
+	size int  // of the next batch: 1 after an error, doubled after a success or a denial with results
+	wary bool // the last batch ended in such a denial, so the next has one row per topic
+}
+
+// partialError is the error of a batch whose response has a result for each event.
+type partialError interface {
+	error
+	Results() []wire.PublishResult // from the failed event on
 }
 
 // publish records the outcome in each row. After an error or maxDenials, the remaining rows have none.
@@ -30,27 +38,44 @@ func (p *publisher) publish(ctx context.Context, rows []row) error {
 			pending = append(pending, &rows[i])
 		}
 	}
-	for denials := 0; len(pending) > 0 && denials < maxDenials; {
-		n := min(p.size, len(pending))
-		stored, err := p.sendRows(ctx, pending[:n])
-		if pending = pending[stored:]; err == nil || n > 1 && ctx.Err() == nil {
-			continue
-		}
-		r := pending[0]
+	for denials := 0; len(pending) > 0 && denials < maxDenials; pending = slices.DeleteFunc(pending, (*row).hasOutcome) {
+		batch := p.next(pending)
+		stored, results, err := p.sendRows(ctx, batch)
+		n, rest := len(batch), batch[stored:]
 		switch cause, _ := errors.AsType[*protocol.Error](err); {
+		case results != nil:
+			deny(pending, settle(rest, results))
+			denials++
+		case err == nil || n > 1 && ctx.Err() == nil:
 		case n == 1 && rejection(err) != nil:
-			r.rejected, pending = rejection(err), pending[1:]
+			rest[0].rejected = rejection(err)
 		case n == 1 && concernsTopic(err):
-			pending, denials = deny(pending, r.event.Topic, cause), denials+1
+			deny(pending, map[string]*protocol.Error{rest[0].event.Topic: cause})
+			denials++
 		default:
-			return &blockedError{r.seq, r.event.Topic, err}
+			return &blockedError{rest[0].seq, rest[0].event.Topic, err}
 		}
 	}
 	return nil
 }
 
-// sendRows returns how many of the first rows were published.
-func (p *publisher) sendRows(ctx context.Context, rows []*row) (int, error) {
+// next returns the rows of the next batch.
+func (p *publisher) next(pending []*row) (batch []*row) {
+	if !p.wary {
+		return pending[:min(p.size, len(pending))]
+	}
+	taken := map[string]bool{}
+	for _, r := range pending {
+		if len(batch) < p.size && !taken[r.event.Topic] {
+			batch, taken[r.event.Topic] = append(batch, r), true
+		}
+	}
+	return batch
+}
+
+// sendRows returns how many of the first rows were published. If the next was denied, it also returns the results that the
+// server has given from there on.
+func (p *publisher) sendRows(ctx context.Context, rows []*row) (_ int, results []wire.PublishResult, _ error) {
 	events := make([]client.Event, len(rows))
 	for i, r := range rows {
 		events[i] = r.event
@@ -59,20 +84,36 @@ func (p *publisher) sendRows(ctx context.Context, rows []*row) (int, error) {
 	for i := range stored {
 		rows[i].published = true
 	}
-	if p.size = min(2*p.size, protocol.MaxBatchEvents); err != nil {
+	if partial, ok := errors.AsType[partialError](err); ok && concernsTopic(err) {
+		results = partial.Results()
+	}
+	p.size, p.wary = min(2*p.size, protocol.MaxBatchEvents), results != nil
+	if err != nil && results == nil {
 		p.size = 1
 	}
-	return len(stored), err
+	return len(stored), results, err
 }
 
-// deny removes the rows of a topic from pending.
-func deny(pending []*row, topic string, cause *protocol.Error) []*row {
-	return slices.DeleteFunc(pending, func(r *row) bool {
-		if r.event.Topic == topic {
-			r.denied = cause
+// settle marks the rows that were stored, and returns the denied topics. Rows with other errors have to be sent again.
+func settle(rows []*row, results []wire.PublishResult) map[string]*protocol.Error {
+	causes := map[string]*protocol.Error{}
+	for i, result := range results {
+		if r := rows[i]; result.Error == nil {
+			r.published = true
+		} else if cause := result.Error.Err(); concernsTopic(cause) && causes[r.event.Topic] == nil {
+			causes[r.event.Topic] = cause
 		}
-		return r.denied != nil
-	})
+	}
+	return causes
+}
+
+// deny holds back the unpublished rows of some topics.
+func deny(pending []*row, causes map[string]*protocol.Error) {
+	for _, r := range pending {
+		if !r.published {
+			r.denied = causes[r.event.Topic]
+		}
+	}
 }
 
 // firstDenial returns the error of the first denied row, or nil.
