@@ -134,3 +134,49 @@ func TestAQuietWebhookPassesMoreBadEventsThanItsShare(t *testing.T) {
 		c.wantLag(id, 24)
 	})
 }
+
+// restartWithin starts the next leader with a memory limit, and returns its budget.
+func (c *cluster) restartWithin(memoryLimit int64) (budget int) {
+	c.restartLeader(trusting)
+	return c.engine.Probe().SetMemoryLimit(memoryLimit)
+}
+
+func TestAWebhookWithMoreBadEventsThanItsShareContinuesAfterARestart(t *testing.T) {
+	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+		c.engine.Probe().SetMemoryLimit(8 << 20)
+		c.network.serve("a.example", func(q request) (int, http.Header, error) {
+			if q.body == "bad" {
+				return http.StatusInternalServerError, nil, nil
+			}
+			return http.StatusOK, nil, nil
+		})
+		id := c.create(protocol.WebhookSpec{Topics: []string{"a.*"}}).ID
+		c.publish("a.first", "good")
+		c.addFailing(120, 2000)
+		time.Sleep(2 * time.Minute)
+		for i := range 24 {
+			c.publish(fmt.Sprint("a.", i), "bad")
+		}
+		c.publishMany("a.before", 10)
+		time.Sleep(10 * time.Second)
+		c.wantLag(id, 24)
+		c.restartWithin(8 << 20)
+		time.Sleep(time.Second)
+		c.publishMany("a.after", 100)
+		time.Sleep(time.Minute)
+		c.wantLag(id, 24)
+	})
+}
+
+func TestARestartGivesAThousandFailingWebhooksNoMoreRoom(t *testing.T) {
+	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+		c.engine.Probe().SetMemoryLimit(64 << 20)
+		c.addFailing(1000, 2000)
+		before := c.engine.Stats().Pending
+		budget := c.restartWithin(64 << 20)
+		time.Sleep(time.Minute)
+		if open := c.engine.Stats().Pending; open > min(before*11/10, budget) {
+			t.Errorf("got %d open events, want about the %d from before, within the budget of %d", open, before, budget)
+		}
+	})
+}

@@ -3,8 +3,10 @@ package delivery
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
+	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/broker/internal/registration"
 )
 
@@ -22,7 +24,13 @@ func (e *endpoint) works(now time.Time) bool {
 	if e.pull != nil {
 		return e.pull.inDemand() || time.Since(e.pull.lastTake) < workingFor
 	}
-	return !e.LastGood.IsZero() && (e.Failing == 0 || now.Sub(time.UnixMilli(e.Failing)) < workingFor)
+	return (e.hadSuccess || !e.LastGood.IsZero()) && (e.Failing == 0 || now.Sub(time.UnixMilli(e.Failing)) < workingFor)
+}
+
+// showsSuccess reports whether a webhook's request has succeeded since one of a state's events first failed: only that ends
+// a time of failure, apart from a resume or a long pause.
+func showsSuccess(s *consumer.State) bool {
+	return slices.ContainsFunc(s.Open, func(o consumer.OpenEvent) bool { return o.First != 0 && (s.Failing == 0 || o.First < s.Failing) })
 }
 
 // useRoom lets a reader continue if others have left it room in the budget. d.mu is held.
