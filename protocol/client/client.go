@@ -44,6 +44,9 @@ type Options struct {
 	// the publish with that error. nil means that it is retried until MaxWait has passed.
 	OnBacklogFull func(err error) (retry bool)
 
+	// BatchErrors makes the failure of an event in a batch a *[BatchError], which tells what became of the later events.
+	BatchErrors bool
+
 	// Deprecated: Use ConnectTimeout.
 	Search time.Duration
 }

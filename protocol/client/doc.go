@@ -42,6 +42,6 @@
 //
 // # Errors
 //
-// What a server refuses is or wraps a *[protocol.Error] with a stable code; see
+// What a server refuses is a *[protocol.Error] with a stable code; see
 // [protocol.CodeOf]. [ErrUnreachable] means that no server answered.
 package client

@@ -228,7 +228,7 @@ func (c *Client) publishLines(ctx context.Context, lines []batchLine) (stored []
 	stored = make([]protocol.Published, 0, len(lines))
 	for i, r := range answer.Results {
 		if r.Error != nil {
-			return stored, &batchError{r.Error.Err(), answer.Results[i:]}
+			return stored, c.batchError(answer.Results[i:])
 		}
 		if err := checkDue(lines[i].scheduled, &r.Published); err != nil {
 			return stored, err
@@ -237,14 +237,3 @@ func (c *Client) publishLines(ctx context.Context, lines []batchLine) (stored []
 	}
 	return stored, nil
 }
-
-// batchError is the failure of the first event that a request has not stored.
-type batchError struct {
-	error
-	results []wire.PublishResult
-}
-
-func (e *batchError) Unwrap() error { return e.error }
-
-// Results returns those of the request from the failed event on. It serves pushd's outbox relay, and is not part of the API.
-func (e *batchError) Results() []wire.PublishResult { return e.results }

@@ -64,7 +64,7 @@ func newClient(c *cli.Context) (*client.Client, error) {
 	if given := c.Duration("timeout"); given > 0 && c.Command.Name == "publish" {
 		o.ConnectTimeout, o.MaxWait = given, given
 	}
-	o.OnBacklogFull = onBacklogFull(c)
+	o.OnBacklogFull, o.BatchErrors = onBacklogFull(c), isRelay(c)
 	if err := setCredential(c, &o); err != nil {
 		return nil, err
 	}
@@ -75,9 +75,11 @@ func newClient(c *cli.Context) (*client.Client, error) {
 	return cl, nil
 }
 
+func isRelay(c *cli.Context) bool { return c.Command.Name == "postgres" }
+
 // onBacklogFull returns what a command does about a full topic. The relay continues with other topics; the others wait, and say so once.
 func onBacklogFull(c *cli.Context) func(error) bool {
-	if c.Command.Name == "postgres" {
+	if isRelay(c) {
 		return func(error) bool { return false }
 	}
 	var once sync.Once

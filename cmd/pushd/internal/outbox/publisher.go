@@ -13,7 +13,8 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// PublishFunc has the contract of [client.Client.PublishBatch]. It must not wait for a full topic.
+// PublishFunc has the contract of [client.Client.PublishBatch]. It must not wait for a full topic, and should return
+// a [client.BatchError].
 type PublishFunc func(context.Context, []client.Event) ([]protocol.Published, error)
 
 // publisher sends rows in order. The error of a batch may concern the request rather than an event (its size, for
@@ -22,12 +23,6 @@ type publisher struct {
 	send PublishFunc
 	size int  // of the next batch: 1 after an error, doubled after a success or a denial with results
 	wary bool // the last batch ended in such a denial, so the next has one row per topic
-}
-
-// partialError is the error of a batch whose response has a result for each event.
-type partialError interface {
-	error
-	Results() []wire.PublishResult // from the failed event on
 }
 
 // publish records the outcome in each row. After an error or maxDenials, the remaining rows have none.
@@ -84,8 +79,8 @@ func (p *publisher) sendRows(ctx context.Context, rows []*row) (_ int, results [
 	for i := range stored {
 		rows[i].published = true
 	}
-	if partial, ok := errors.AsType[partialError](err); ok && concernsTopic(err) {
-		results = partial.Results()
+	if partial, ok := errors.AsType[*client.BatchError](err); ok && concernsTopic(err) {
+		results = partial.Results
 	}
 	p.size, p.wary = min(2*p.size, protocol.MaxBatchEvents), results != nil
 	if err != nil && results == nil {
@@ -179,7 +174,7 @@ func (e *blockedError) remedy(table Table) string {
 	case protocol.BacklogFull:
 		return "later rows of this topic are waiting for its consumers; 'pushctl consumers ls' shows which one lags"
 	case protocol.MemoryFull:
-		return "rows of new topics and scheduled rows are waiting for memory; 'pushctl cluster status' names the node"
+		return "rows of new topics are waiting for memory; 'pushctl cluster status' names the node"
 	}
 	return ""
 }

@@ -49,7 +49,7 @@ func (s *batchServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *batchServer) publisher(t *testing.T, size int) *publisher {
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
-	c, err := client.New(client.Options{Servers: []string{server.URL}, OnBacklogFull: func(error) bool { return false }})
+	c, err := client.New(client.Options{Servers: []string{server.URL}, BatchErrors: true, OnBacklogFull: func(error) bool { return false }})
 	if err != nil {
 		t.Fatal(err)
 	}
