@@ -56,6 +56,9 @@ var operations = []operation{
 		}
 	}},
 	{"a split", func(s *site, _ *rand.Rand) { // which may be refused
+		if baseline != "" { // it would get partitions to lead
+			return
+		}
 		s.Logf("split: %.100s", s.call(s.Context(), http.MethodPost, "/v1/cluster/split", fmt.Sprintf(`{"partitions":%d}`, 2*s.partitions)))
 	}},
 }
@@ -84,7 +87,11 @@ func TestNoMixOfLoadsKillsANode(t *testing.T) {
 
 func runMixes(t *testing.T, r *rand.Rand) {
 	mib := number("PUSHD_MIB", 256)
-	s := newSite(t, []int{3, 3, 6}[r.IntN(3)], mib, mib, mib)
+	partitions := []int{3, 3, 6}[r.IntN(3)]
+	if baseline != "" {
+		partitions = 2 // the cluster spreads its leaders evenly
+	}
+	s := newSite(t, partitions, mib, mib, mib)
 	if baseline != "" {
 		s.nodes[2].Program, s.nodes[2].mib = baseline, 16*mib
 	}
@@ -141,8 +148,7 @@ func (s *site) perform(op operation, r *rand.Rand) {
 	}
 }
 
-// leadWithThisBuild gives all partitions to the first two nodes, and waits until it has stayed so. A join or a split ends with
-// a rebalance, which undoes a transfer.
+// leadWithThisBuild gives a partition to each of the first two nodes, and waits until it has stayed so.
 func (s *site) leadWithThisBuild() {
 	const stable = 3 * time.Second
 	node, changed := s.processes[0], time.Now()
@@ -152,7 +158,7 @@ func (s *site) leadWithThisBuild() {
 			return err
 		}
 		for _, p := range status.Partitions {
-			if to := s.nodes[p.ID%2].Name; p.Leader != to || status.Splitting || status.Spreading {
+			if to := s.nodes[p.ID].Name; p.Leader != to {
 				s.call(s.Context(), http.MethodPost, fmt.Sprintf("/v1/cluster/partitions/%d/transfer", p.ID), fmt.Sprintf(`{"to":%q}`, to))
 				changed = time.Now()
 			}
