@@ -89,6 +89,9 @@ func (s *Store) openOrRebuild(id uint16, sm StateMachine, bootstrap []string) (*
 		return g, err
 	}
 	if refused := s.mayRebuild(err, id); refused != nil {
+		if l := s.wal.Group(id); l != nil {
+			l.Report(err) // so that the log waits for no snapshot
+		}
 		return nil, refused
 	}
 	if err := s.discard(id, err); err != nil {
@@ -198,6 +201,7 @@ func (g *Group) Quarantine(reason error) {
 		return
 	}
 	g.store.opts.Log.Error("data of a running replica is damaged: it stops and is rebuilt", "group", g.id, "err", reason)
+	g.log.Report(reason) // so that the log waits for no snapshot
 	g.transport.close()
 	g.end()
 	go g.raft.Shutdown() // on another goroutine, since Shutdown may wait for the caller

@@ -46,7 +46,8 @@ type GroupLog struct {
 	kept        uint64 // while a snapshot at this index is being sent, the entries after it are kept
 	keptUntil   time.Time
 	onDamage    func(error) // called when an entry can not be read; nil while the group is being opened
-	broken      error       // the last such error
+	broken      error       // the last error that was reported
+	rotten      bool        // an entry could not be read
 }
 
 func NewGroupLog(id uint16, w *Log) *GroupLog {
@@ -197,8 +198,8 @@ func (l *GroupLog) DeleteRange(lo, hi uint64) error {
 	return nil
 }
 
-// Report passes on why an entry could not be read. It returns false if OnDamage has set no function, as while the group
-// is being opened.
+// Report passes on why an entry could not be read, or other damage that stops the group. It returns false if OnDamage
+// has set no function, as while the group is being opened.
 func (l *GroupLog) Report(damage error) bool {
 	l.mu.Lock()
 	onDamage := l.onDamage
@@ -214,10 +215,10 @@ func (l *GroupLog) Report(damage error) bool {
 func (l *GroupLog) OnDamage(onDamage func(error)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.onDamage, l.broken = onDamage, nil
+	l.onDamage, l.broken, l.rotten = onDamage, nil, false
 }
 
-// Unreadable returns why an entry could not be read, nil if all could.
+// Unreadable returns the last error that was reported since OnDamage, nil if there is none.
 func (l *GroupLog) Unreadable() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -252,6 +253,9 @@ func (l *GroupLog) Get(index uint64, out *Entry) error {
 	if now.segment != r.segment {
 		return l.Get(index, out) // it was copied meanwhile: see copyForward
 	}
+	l.mu.Lock()
+	l.rotten = true
+	l.mu.Unlock()
 	return fmt.Errorf("entry %d of group %d in %s at %d: %w", index, l.ID, r.segment.path, r.offset, err)
 }
 

@@ -7,7 +7,8 @@ import (
 
 // Release removes the entries of this group from the oldest segment. Entries that a snapshot covers are dropped. If
 // only few others are left and the log has room, they are written again at the end of the log. Otherwise it returns
-// true: the group needs a snapshot. A covered last entry without room stays where it is.
+// true: the group needs a snapshot. A covered last entry without room stays where it is. A group that has stopped for
+// damage outside the log (see [GroupLog.Report]) can take no snapshot, so it may copy many entries, too.
 func (l *GroupLog) Release(oldest *segment) (needSnapshot bool) { return l.release(oldest, false) }
 
 // release implements Release. shrinking says that the purpose is to gain space.
@@ -22,20 +23,32 @@ func (l *GroupLog) release(oldest *segment, shrinking bool) (needSnapshot bool) 
 		}
 	}
 	l.mu.Unlock()
-	if size > 0 && (!l.wal.worthCopying(uncovered, shrinking) || !l.wal.mayCopy(size, oldest)) {
+	stopped := l.isStopped()
+	if size > 0 && (!l.wal.worthCopying(uncovered, shrinking, stopped) || !l.wal.mayCopy(size, oldest)) {
 		return uncovered > 0
 	}
 	for _, index := range rest {
 		l.copyForward(index, oldest)
 	}
 	l.wal.Kick()
+	if stopped && size > 0 {
+		l.wal.flush() // so many copies can begin a segment, which prompts the next call: that must not repeat them
+	}
 	return false
+}
+
+// isStopped reports whether the group has stopped for damage, and the log is sound. Otherwise copies would free nothing.
+func (l *GroupLog) isStopped() bool {
+	l.mu.Lock()
+	stopped := l.broken != nil && !l.rotten
+	l.mu.Unlock()
+	return stopped && l.wal.Damage() == nil
 }
 
 // worthCopying reports whether a group should copy so many bytes out of one segment, rather than take a snapshot. In a
 // crowded or shrinking log, the copies must take less space than they free, or the log would rewrite itself without end.
-func (w *Log) worthCopying(size int64, shrinking bool) bool {
-	if size > w.copyLimit() {
+func (w *Log) worthCopying(size int64, shrinking, stopped bool) bool {
+	if size > w.copyLimit() && !stopped {
 		return false
 	}
 	w.mu.Lock()
@@ -45,7 +58,7 @@ func (w *Log) worthCopying(size int64, shrinking bool) bool {
 		return true
 	}
 	withinShare := size*groups <= w.segmentBytes/copiedPart
-	return withinShare || w.uncovered() <= segments*w.segmentBytes/sparsePart
+	return withinShare || w.uncovered(stopped) <= segments*w.segmentBytes/sparsePart
 }
 
 // copyLimit returns the bytes that a group copies out of one segment, at most. Where snapshots are more frequent than by
@@ -101,10 +114,10 @@ func (w *Log) room(margin int64) int64 {
 	return room + (free-margin)/w.segmentBytes*w.segmentBytes
 }
 
-// uncovered returns the bytes of all groups' entries that no snapshot covers.
-func (w *Log) uncovered() (bytes int64) {
+// uncovered returns the bytes of the entries that no snapshot covers, of all groups or only of the stopped ones.
+func (w *Log) uncovered(onlyStopped bool) (bytes int64) {
 	for _, id := range w.GroupIDs() {
-		if l := w.Group(id); l != nil {
+		if l := w.Group(id); l != nil && (!onlyStopped || l.isStopped()) {
 			bytes += l.Uncovered()
 		}
 	}
