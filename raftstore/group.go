@@ -142,6 +142,9 @@ func (g *Group) checkComplete(known bool) error {
 		return fmt.Errorf("%w: %s is missing: the log begins at index %d but the newest snapshot ends at %d", ErrDamaged, g.snapshots.lacking(), g.log.Start(), m.Index)
 	}
 	g.log.Begin(m.Index)
+	if g.store.opts.surveyOnly {
+		return nil
+	}
 	err := g.snapshots.makeDir()
 	if err != nil || m.Index == 0 && g.log.Last() > 0 { // a state's manifest may yet return; the next snapshot cleans up
 		return err

@@ -63,7 +63,7 @@ func Open(o Options) (*Log, error) {
 
 // recover reads the log. It changes no segment before o has accepted the damage, so that putting a file back undoes it.
 func (w *Log) recover(o Options) error {
-	if err := w.openSegments(); err != nil {
+	if err := w.openSegments(o.SurveyOnly); err != nil {
 		return err
 	}
 	missing := w.missingNewest()
@@ -147,15 +147,15 @@ func (w *Log) create() error {
 
 func (w *Log) segmentPath(number uint64) string { return filepath.Join(w.dir, segmentName(number)) }
 
-// openSegments opens the segments in order, and removes unfinished files that a crash has left.
-func (w *Log) openSegments() error {
+// openSegments opens the segments in order, and removes unfinished files that a crash has left, unless it is for a survey.
+func (w *Log) openSegments(surveyOnly bool) error {
 	entries, err := w.fs.ReadDir(w.dir)
 	if err != nil && !disk.IsNotExist(err) {
 		return fmt.Errorf("list log segments: %w", err)
 	}
 	for _, e := range entries {
 		path := filepath.Join(w.dir, e.Name())
-		if e.Name() == nextName || strings.HasSuffix(e.Name(), freeSuffix) {
+		if !surveyOnly && (e.Name() == nextName || strings.HasSuffix(e.Name(), freeSuffix)) {
 			if err := w.fs.Remove(path); err != nil {
 				return err
 			}

@@ -32,7 +32,7 @@ type Options struct {
 func Inspect(dir string) (_ Inspection, err error) {
 	restoreOwner := keepOwner(dir)
 	defer func() { err = cmp.Or(err, restoreOwner()) }()
-	s, err := open(dir, raftstore.OpenForSurvey, nil)
+	s, err := open(dir)
 	if err != nil {
 		return Inspection{}, err
 	}
@@ -46,13 +46,17 @@ func Inspect(dir string) (_ Inspection, err error) {
 func Recover(o Options) (plan Plan, err error) {
 	restoreOwner := keepOwner(o.DataDir)
 	defer func() { err = cmp.Or(err, restoreOwner()) }()
-	s, err := open(o.DataDir, raftstore.OpenOffline, o.mayPutAside)
+	s, err := open(o.DataDir)
 	if err != nil {
 		return plan, err
 	}
 	defer s.close()
 	if s.dir.Recovering != "" {
 		if plan, err = s.begun(); err != nil || !o.Yes {
+			return plan, err
+		}
+		err = s.reopen(o.mayPutAside) // the plan does not know of this damage
+		if err != nil {
 			return plan, err
 		}
 		return plan, s.carryOut(plan)
@@ -71,6 +75,10 @@ func Recover(o Options) (plan Plan, err error) {
 	}
 	if len(plan.Lost) > 0 && !o.RecreateLost {
 		return plan, fmt.Errorf("no survivor has a replica of %d partitions (%v): pass every survivor's file with --survivor, or recreate them empty with --recreate-lost; nothing was changed", len(plan.Lost), plan.Lost)
+	}
+	err = s.reopen(func(error) error { return nil }) // the plan does without what is damaged
+	if err != nil {
+		return plan, err
 	}
 	err = s.putAside()
 	if err != nil {
@@ -101,18 +109,37 @@ type stopped struct {
 	damage  map[uint16]error // by partition; inspect fills it
 }
 
-func open(dir string, openStore func(raftstore.Options) (*raftstore.Store, error), mayPutAside func(error) error) (*stopped, error) {
+// open opens the data for a survey, which leaves damage as it is.
+func open(dir string) (*stopped, error) {
 	d, err := datadir.OpenExisting(dir)
 	if err != nil {
 		return nil, err
 	}
 	s := &stopped{dir: d, catalog: catalog.NewStateMachine(), fatal: make(chan error, 1), damage: map[uint16]error{}}
-	s.store, err = openStore(raftstore.Options{Dir: d.Path, NodeID: d.NodeID, Rebuild: mayPutAside, Fatal: func(err error) { s.fatal <- err }})
+	s.store, err = raftstore.OpenForSurvey(s.storeOptions(nil))
 	if err != nil {
 		d.Close()
 		return nil, err
 	}
 	return s, nil
+}
+
+// reopen opens the store for changes. That quarantines the replicas whose log is damaged, unless mayPutAside refuses.
+func (s *stopped) reopen(mayPutAside func(error) error) error {
+	err := s.store.Close()
+	if err != nil {
+		return err
+	}
+	store, err := raftstore.OpenOffline(s.storeOptions(mayPutAside))
+	if err != nil {
+		return err
+	}
+	s.store = store
+	return nil
+}
+
+func (s *stopped) storeOptions(mayPutAside func(error) error) raftstore.Options {
+	return raftstore.Options{Dir: s.dir.Path, NodeID: s.dir.NodeID, Rebuild: mayPutAside, Fatal: func(err error) { s.fatal <- err }}
 }
 
 func (s *stopped) close() {
