@@ -26,6 +26,7 @@ const (
 	archiveEventBytes = 64 << 10
 	roomForOneCopy    = archiveBytes * 3 / 2
 	longLogBytes      = archiveBytes
+	uncoveredEvents   = 3 * 15 // fill 15 segments of a long log; one more could force a snapshot, and leave nothing to replay
 	refillWithin      = 90 * time.Second
 )
 
@@ -182,7 +183,10 @@ func (a *archive) writeLongLog() {
 	a.Stop(2)
 	a.Start(2)
 	a.within(time.Minute, "a vote for every node", a.allVote)
-	for range longLogBytes / archiveEventBytes {
+	for left := longLogBytes / archiveEventBytes; left > 0; left-- {
+		if left == uncoveredEvents {
+			a.snapshotAll()
+		}
 		a.extend(archiveEventBytes)
 	}
 }
