@@ -206,6 +206,9 @@ func explainPlan(talk io.Writer, plan *recovery.Plan, done bool) {
 	line("Recent revocations, policy changes, topic deletions and ends, and webhook changes can be missing too: revoked")
 	line("tokens work again and deleted topics return. Repeat those changes before clients reconnect.")
 	line("A scheduled event can be published again, or despite a cancel.")
+	for _, damage := range plan.Damage {
+		line("Dropped for damage, although it may have newer events than the other survivors: %s", damage)
+	}
 	if len(plan.Lost) > 0 {
 		line("All events of %d partitions are gone: %v", len(plan.Lost), plan.Lost)
 	}

@@ -36,8 +36,11 @@ func TestARecoveryDropsADamagedLogWithoutAFlagOnlyIfASurvivorHasThePartition(t *
 			}
 		}
 		o := recovery.Options{DataDir: dir, Survivors: []recovery.Inspection{sound}}
-		_, err = recovery.Recover(o)
+		plan, err := recovery.Recover(o)
 		mustSucceed(t, err)
+		if len(plan.Damage) != 1 || !strings.Contains(plan.Damage[0], filepath.Join(dir, "wal")) {
+			t.Errorf("the dry run names the damage %q, want that of one replica, with its file", plan.Damage)
+		}
 		if !maps.Equal(before, contents(t, dir)) {
 			t.Fatal("a refusal or a dry run has changed the data directory")
 		}

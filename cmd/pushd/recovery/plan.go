@@ -66,6 +66,8 @@ type Plan struct {
 	Splits     []catalog.Split `json:"splits,omitempty"`
 	Begun      time.Time       `json:"begun,omitzero"`
 	Finished   time.Time       `json:"finished,omitzero"`
+
+	Damage []string `json:"-"` // of this node's replicas, which the recovery drops; the other survivors' plans lack it
 }
 
 // PartitionFrom says which survivor's replica a partition continues from.

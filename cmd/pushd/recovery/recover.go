@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
@@ -69,6 +70,9 @@ func Recover(o Options) (plan Plan, err error) {
 	if err != nil {
 		return plan, err
 	}
+	for _, p := range slices.Sorted(maps.Keys(s.damage)) {
+		plan.Damage = append(plan.Damage, s.damage[p].Error())
+	}
 	err = s.checkLastCopies(plan, o)
 	if err != nil || !o.Yes {
 		return plan, err
@@ -76,7 +80,7 @@ func Recover(o Options) (plan Plan, err error) {
 	if len(plan.Lost) > 0 && !o.RecreateLost {
 		return plan, fmt.Errorf("no survivor has a replica of %d partitions (%v): pass every survivor's file with --survivor, or recreate them empty with --recreate-lost; nothing was changed", len(plan.Lost), plan.Lost)
 	}
-	err = s.reopen(func(error) error { return nil }) // the plan does without what is damaged
+	err = s.reopen(func(damage error) error { return o.mayDrop(plan, damage) })
 	if err != nil {
 		return plan, err
 	}
@@ -85,6 +89,14 @@ func Recover(o Options) (plan Plan, err error) {
 		return plan, err
 	}
 	return plan, s.carryOut(plan)
+}
+
+// mayDrop accepts the damage that a plan does without. A failing disk can show other damage when it is read again.
+func (o *Options) mayDrop(plan Plan, damage error) error {
+	if slices.ContainsFunc(plan.Damage, func(known string) bool { return strings.Contains(known, damage.Error()) }) {
+		return nil
+	}
+	return o.mayPutAside(damage)
 }
 
 // mayPutAside refuses damage, and says how to go on without what is damaged,
