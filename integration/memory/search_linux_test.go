@@ -104,7 +104,7 @@ func runMixes(t *testing.T, r *rand.Rand) {
 
 	filling := [][]load{{longTopics}, {longTopics}, {longTopics, scheduledEvents}, {longTopics, eventIDs}}[r.IntN(4)]
 	t.Logf("%d partitions are filled with %q", s.partitions, names(filling))
-	s.runUntil("full nodes", s.isFull, filling...)
+	s.runUntilRefused(filling...)
 	for range mixesPerCluster {
 		s.runMix(r)
 	}
@@ -168,11 +168,6 @@ func (s *site) leadWithThisBuild() {
 		}
 		return nil
 	})
-}
-
-// isFull reports whether the first node is. Beside an older release, its refusals have another code.
-func (s *site) isFull() bool {
-	return s.refused.Load() > 0 || s.other.Load() > 0 && s.processes[0].HasMetric("pushd_memory_full 1")
 }
 
 func names(loads []load) (list []string) {

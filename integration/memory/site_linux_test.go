@@ -71,7 +71,11 @@ func (s *site) wantAlive() {
 func (s *site) call(ctx context.Context, method, path, body string, header ...string) string {
 	status, response, err := s.anyNode().Do(ctx, method, path, body, header...)
 	text := string(response)
-	refused := int64(strings.Count(text, `"code":"`+string(protocol.MemoryFull)))
+	refusal := `"code":"` + string(protocol.MemoryFull)
+	if baseline != "" { // beside an earlier release, the code is overloaded
+		refusal = "no memory for new topics"
+	}
+	refused := int64(strings.Count(text, refusal))
 	s.refused.Add(refused)
 	s.stored.Add(int64(strings.Count(text, `"epoch"`) + strings.Count(text, `"due"`)))
 	if failed := err != nil || status >= http.StatusBadRequest; failed || refused > 0 {
