@@ -18,6 +18,7 @@ import (
 var healthy = map[string]string{
 	"up": "1x60", "pushd_ready": "1x60", "pushd_partitions": "3x60", "pushd_partition_leaderless": "0x60", "pushd_partition_under_replicated": "0x60",
 	"pushd_replica_lag_seconds": "0x60", "pushd_replica_missing_events": "0x60", "pushd_leader_changes_total": "8x60", "pushd_certificate_remaining_seconds": "8e6x60",
+	"pushd_memory_full": "0x59 1", "pushd_state_memory_bytes": "7e7x60", "pushd_state_memory_limit_bytes": "1e8x60", "pushd_deduplication_window_seconds": "600x60",
 	"pushd_catalog_leaderless": "0x59 1", "pushd_webhook_oldest_age_seconds": "60x60",
 	"pushd_disk_stalled": "0x59 1", "pushd_disk_free_bytes": "9e10x60", "pushd_disk_min_free_bytes": "2e9x60", "process_open_fds": "100x60", "process_max_fds": "1e6x60",
 	`pushd_damage_found_total{kind="record"}`: "0x60", `pushd_damage_repaired_total{kind="record"}`: "0x60",
@@ -67,6 +68,10 @@ var faults = map[string]struct {
 	"PushdScheduledEventsLate":    {map[string]string{`pushd_scheduled_lateness_seconds{partition="0"}`: "0x58 30 60"}, nil},
 	"PushdWebPushFails":           {map[string]string{`pushd_webpush_attempts_total{service="googleapis.com",result="refused"}`: "0+50x60"}, nil},
 	"PushdSourceRejectsWebhooks":  {map[string]string{`pushd_source_requests_total{source="github",result="bad_signature"}`: "0x50 1x10"}, nil},
+
+	"PushdMemoryFull":               {map[string]string{"pushd_memory_full": "1x60", "pushd_state_memory_bytes": "1e8x60"}, nil},
+	"PushdMemoryNearlyFull":         {map[string]string{"pushd_memory_full": "0x60", "pushd_state_memory_bytes": "9e7x60"}, nil},
+	"PushdDeduplicationWindowShort": {map[string]string{"pushd_deduplication_window_seconds": "150x60"}, nil},
 }
 
 func TestEachAlertFiresAtItsFaultAndNoOther(t *testing.T) {
