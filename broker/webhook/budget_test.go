@@ -113,22 +113,28 @@ func TestStatesAboveTheBudgetLoadAndLoseNothing(t *testing.T) {
 	})
 }
 
+// exceedShareWithBadEvents gives a webhook that has worked 24 bad events, while failing ones make the budget scarce.
+func (c *cluster) exceedShareWithBadEvents() (id string) {
+	c.engine.Probe().SetMemoryLimit(8 << 20)
+	c.network.serve("a.example", func(q request) (int, http.Header, error) {
+		if q.body == "bad" {
+			return http.StatusInternalServerError, nil, nil
+		}
+		return http.StatusOK, nil, nil
+	})
+	id = c.create(protocol.WebhookSpec{Topics: []string{"a.*"}}).ID
+	c.publish("a.first", "good")
+	c.addFailing(120, 2000)
+	time.Sleep(2 * time.Minute)
+	for i := range 24 {
+		c.publish(fmt.Sprint("a.", i), "bad")
+	}
+	return id
+}
+
 func TestAQuietWebhookPassesMoreBadEventsThanItsShare(t *testing.T) {
 	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
-		c.engine.Probe().SetMemoryLimit(8 << 20)
-		c.network.serve("a.example", func(q request) (int, http.Header, error) {
-			if q.body == "bad" {
-				return http.StatusInternalServerError, nil, nil
-			}
-			return http.StatusOK, nil, nil
-		})
-		id := c.create(protocol.WebhookSpec{Topics: []string{"a.*"}}).ID
-		c.publish("a.first", "good")
-		c.addFailing(120, 2000)
-		time.Sleep(2 * time.Minute)
-		for i := range 24 {
-			c.publish(fmt.Sprint("a.", i), "bad")
-		}
+		id := c.exceedShareWithBadEvents()
 		c.publishMany("a.last", 100)
 		time.Sleep(time.Minute)
 		c.wantLag(id, 24)
@@ -143,20 +149,7 @@ func (c *cluster) restartWithin(memoryLimit int64) (budget int) {
 
 func TestAWebhookWithMoreBadEventsThanItsShareContinuesAfterARestart(t *testing.T) {
 	testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
-		c.engine.Probe().SetMemoryLimit(8 << 20)
-		c.network.serve("a.example", func(q request) (int, http.Header, error) {
-			if q.body == "bad" {
-				return http.StatusInternalServerError, nil, nil
-			}
-			return http.StatusOK, nil, nil
-		})
-		id := c.create(protocol.WebhookSpec{Topics: []string{"a.*"}}).ID
-		c.publish("a.first", "good")
-		c.addFailing(120, 2000)
-		time.Sleep(2 * time.Minute)
-		for i := range 24 {
-			c.publish(fmt.Sprint("a.", i), "bad")
-		}
+		id := c.exceedShareWithBadEvents()
 		c.publishMany("a.before", 10)
 		time.Sleep(10 * time.Second)
 		c.wantLag(id, 24)
