@@ -130,6 +130,10 @@ type mistake struct {
 	apply func(t *testing.T, dir, older string) (touched []string, undo func())
 }
 
+func (m mistake) onlyDeniesAccess() bool {
+	return strings.HasPrefix(m.name, "unreadable ") || strings.HasPrefix(m.name, "read-only ")
+}
+
 func (a *agedDirectories) mistakes(t *testing.T) []mistake {
 	list := []mistake{{"surplus of every kind", addSurplus("")}}
 	kinds := filesByKind(t, filepath.Join(a.now, "n1-0"))
@@ -213,6 +217,9 @@ func (a *agedDirectories) try(t *testing.T, m mistake) {
 			named := func(path string) bool { return strings.Contains(c.logs[i].String(), path) }
 			if !harmless && c.isStruck(i) && !slices.ContainsFunc(touched[i], named) {
 				c.Errorf("%s did not serve, and named none of %q", c.name(i), touched[i])
+			}
+			if m.onlyDeniesAccess() && strings.Contains(c.logs[i].String(), "damaged") {
+				c.Errorf("%s took a denied access for damage, and would replace intact replicas", c.name(i))
 			}
 		}
 		c.wantEveryEvent()
