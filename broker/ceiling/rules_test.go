@@ -36,6 +36,21 @@ func TestMeasuresBeginInTheirOrder(t *testing.T) {
 	}
 }
 
+func TestAFullNodeHasRoomToRestoreASnapshotWithItsIDs(t *testing.T) {
+	const requests, ids = 54 * mib, 13 * mib
+	for _, memoryMiB := range []int64{256, 320, 512, 1024} {
+		for replicas := int64(1); replicas <= 6; replicas++ {
+			a := nodeOf(memoryMiB, replicas, 0, 0)
+			for !a.Decide().Has(RefuseGrowth) {
+				a = nodeOf(memoryMiB, replicas, a.Firm+mib/16, 0)
+			}
+			if left := a.Runtime - a.Firm - a.Largest; left < requests+ids {
+				t.Errorf("%d MiB, %d replicas: %d MiB are left beside the second copy", memoryMiB, replicas, left/mib)
+			}
+		}
+	}
+}
+
 func TestIDsDoNotPayForOtherElasticState(t *testing.T) {
 	a := nodeOf(256, 12, 109*mib, 46*mib) // the tombstones of 12 replicas
 	a.IDs = mib

@@ -87,7 +87,7 @@ func TestNoMixOfLoadsKillsANode(t *testing.T) {
 
 func runMixes(t *testing.T, r *rand.Rand) {
 	mib := number("PUSHD_MIB", 256)
-	partitions := []int{3, 3, 6}[r.IntN(3)]
+	partitions := []int{2, 3, 3, 6}[r.IntN(4)] // with 2, a second copy takes the most
 	if baseline != "" {
 		partitions = 2 // the cluster spreads its leaders evenly
 	}
