@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -149,6 +150,7 @@ func readFrameInto(r io.Reader, buf []byte) (peerFrame, error) {
 
 func appendAppend(dst []byte, to route, request uint64, q *raft.AppendEntriesRequest) []byte {
 	start := len(dst)
+	dst = slices.Grow(dst, peerHeaderSize+appendFixed+len(q.Entries)*peerEntryHeader+dataBytes(q.Entries))
 	dst = beginFrame(dst, frameAppend, to, request)
 	dst = binary.LittleEndian.AppendUint64(dst, q.Term)
 	dst = binary.LittleEndian.AppendUint64(dst, q.PrevLogEntry)
