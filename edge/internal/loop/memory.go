@@ -134,18 +134,10 @@ func (m *Memory) refresh() {
 // Grow charges n more bytes of a request body that then has a size. The charge stands even
 // after an error, which means that the request must be rejected.
 func (m *Memory) Grow(n, size int) error {
-	if m.Add(n); size > Allowance && (m.Pressure() >= Tight || m.tight.Load() && isCollectorBehind()) {
+	if m.Add(n); size > Allowance && (m.Pressure() >= Tight || m.tight.Load() && m.strainsHeap(size, readHeapUse())) {
 		return m.Reject("this request body")
 	}
 	return nil
-}
-
-// isCollectorBehind reports whether the runtime holds more than its limit. Garbage counts, since the kernel counts it too.
-func isCollectorBehind() bool {
-	samples := []metrics.Sample{{Name: "/gc/gomemlimit:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
-	metrics.Read(samples)
-	limit, held := samples[0].Value.Uint64(), samples[1].Value.Uint64()-samples[2].Value.Uint64()
-	return held > limit+limit/100
 }
 
 // GrowResponse charges a handler's response as it grows from one size to another. It returns an error for a large one
