@@ -45,12 +45,12 @@ func (a Account) Ceiling() int64 {
 	if a.Setting > 0 || a.Runtime == 0 {
 		return a.Setting
 	}
-	return max(1, a.Runtime-a.reserve(a.spare()))
+	return max(1, a.Runtime-a.overshoot()-a.spare()-max(a.Largest, a.spare()))
 }
 
-// reserve returns the memory that stays free of firm state: the spare, and room for a second copy of the largest replica.
-// The copy also takes its elastic state, and what decoding needs.
-func (s State) reserve(spare int64) int64 { return spare + max(spare, s.Largest+spare/4) }
+// overshoot returns what a small node keeps free because the runtime exceeds its limit under load, by up to the spare.
+// The memory above the default limit, about 3/16 of it, covers that on a larger node.
+func (a Account) overshoot() int64 { return max(0, a.spare()-a.Runtime/16*3) }
 
 // Limit returns the memory that the node is taken to have, or 0 if that is unknown. An operator who raises the ceiling
 // vouches for memory beyond Go's limit.
@@ -63,8 +63,8 @@ func (a Account) Limit() int64 {
 
 func (a Account) spare() int64 { return min(maxSpareBytes, a.Limit()/4) }
 
-// Needed returns the Go memory limit under which a state is just below the default ceiling.
-func (s State) Needed() int64 { return s.Firm + s.reserve(maxSpareBytes) }
+// Needed returns the Go memory limit under which a state is below the default ceiling.
+func (s State) Needed() int64 { return s.Firm + maxSpareBytes*5/4 + max(s.Largest, maxSpareBytes) }
 
 // ClientRoom returns what the state leaves for clients. It is negative if the state takes too much, and only meaningful
 // with a ceiling.

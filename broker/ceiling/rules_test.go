@@ -19,13 +19,13 @@ func TestMeasuresBeginInTheirOrder(t *testing.T) {
 		firmMiB, elasticMiB int64
 		want                Measures
 	}{
-		{70, 0, 0},
-		{70, 20, Economize},
-		{100, 0, Economize | PurgeEarly},
-		{108, 0, Economize | PurgeEarly},
-		{109, 0, Economize | PurgeEarly | RefuseGrowth},
-		{20, 105, Economize | ShortenWindow},
-		{20, 120, Economize | ShortenWindow | RefuseIDs},
+		{60, 0, 0},
+		{60, 20, Economize},
+		{85, 0, Economize | PurgeEarly},
+		{95, 0, Economize | PurgeEarly},
+		{96, 0, Economize | PurgeEarly | RefuseGrowth},
+		{20, 90, Economize | ShortenWindow},
+		{20, 105, Economize | ShortenWindow | RefuseIDs},
 		{140, 1, Economize | PurgeEarly | RefuseGrowth | RefuseReplicas},
 		{140, 7, Economize | PurgeEarly | RefuseGrowth | ShortenWindow | RefuseReplicas},
 		{140, 14, Economize | PurgeEarly | RefuseGrowth | ShortenWindow | RefuseIDs | RefuseReplicas},
@@ -36,15 +36,15 @@ func TestMeasuresBeginInTheirOrder(t *testing.T) {
 	}
 }
 
-func TestAFullNodeHasRoomToRestoreASnapshotWithItsIDs(t *testing.T) {
-	const requests, ids = 54 * mib, 13 * mib
+func TestAFullNodeHasRoomToRestoreASnapshotUnderLoad(t *testing.T) {
+	const requests, garbage = 54 * mib, 50 * mib
 	for _, memoryMiB := range []int64{256, 320, 512, 1024} {
 		for replicas := int64(1); replicas <= 6; replicas++ {
 			a := nodeOf(memoryMiB, replicas, 0, 0)
 			for !a.Decide().Has(RefuseGrowth) {
 				a = nodeOf(memoryMiB, replicas, a.Firm+mib/16, 0)
 			}
-			if left := a.Runtime - a.Firm - a.Largest; left < requests+ids {
+			if left := memoryMiB*mib - a.Firm - a.Largest; left < requests+garbage {
 				t.Errorf("%d MiB, %d replicas: %d MiB are left beside the second copy", memoryMiB, replicas, left/mib)
 			}
 		}
@@ -114,7 +114,7 @@ func TestACrowdedHeapMakesANodeFullOnlyIfItsStateMatters(t *testing.T) {
 }
 
 func TestAStateIsBelowTheCeilingOfTheMemoryThatItNeeds(t *testing.T) {
-	for _, s := range []State{{Firm: 150 * mib, Largest: 50 * mib}, {Firm: 900 * mib, Largest: 900 * mib}} {
+	for _, s := range []State{{Firm: 100 * mib, Largest: 34 * mib}, {Firm: 150 * mib, Largest: 50 * mib}, {Firm: 900 * mib, Largest: 900 * mib}} {
 		if got := (Account{s, Limits{Runtime: s.Needed() + 1}}).Decide(); got.Has(RefuseGrowth) {
 			t.Errorf("%+v: got %06b, want no refusal", s, got)
 		}

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pushd/pushd/integration/internal/harness"
 )
 
 // runUntilStored fails if any event gets memory_full before so many are stored.
@@ -74,4 +76,21 @@ func TestIDsKillNoNodeNorItsNextStart(t *testing.T) {
 	s.runUntilStored(4_500_000, eventIDs)
 	s.nodes[0].restart(syscall.SIGKILL)
 	s.runUntilStored(s.stored.Load()+100_000, eventIDs)
+}
+
+func TestAFullNodeSurvivesLargeEventsAndColdReadsWhileAPeerRestarts(t *testing.T) {
+	usual := harness.ReadyWithin
+	harness.ReadyWithin = harness.SlowWithin
+	t.Cleanup(func() { harness.ReadyWithin = usual })
+	s := startSite(t, 6, 256, 256, 256)
+	s.createExistingTopics()
+	s.runUntilRefused(longTopics)
+	s.runFor(2*mixTime, eventIDs) // each replica keeps 100,000 above the ceiling
+	stop := s.start(uuidTopics, coldReads, largeEvents, failingWebhooks(20, 1))
+	for _, n := range s.nodes {
+		s.runFor(mixTime)
+		n.restart(syscall.SIGKILL)
+	}
+	stop()
+	s.wantAlive()
 }
