@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"io"
 	"net/http"
 	"sync/atomic"
@@ -55,6 +56,7 @@ func (s *Server) serveMetered(w http.ResponseWriter, r *http.Request) {
 // end refunds all charges.
 func (s *meteredStream) end() {
 	s.memory.Add(-http2StreamBytes - 2*s.received)
+	s.memory.EndBody(s.received)
 	if s.isUnsent {
 		s.unsentGets.Add(-1)
 	}
@@ -68,9 +70,10 @@ func (s *meteredStream) Read(b []byte) (int, error) {
 		return n, err
 	}
 	s.received += n
-	if err := s.memory.Grow(2*n, s.received); err != nil {
+	rejection := cmp.Or(s.memory.Grow(2*n, s.received), s.memory.Receive(n, s.received))
+	if rejection != nil {
 		s.refund()
-		return 0, err
+		return 0, rejection
 	}
 	return n, err
 }
@@ -78,6 +81,7 @@ func (s *meteredStream) Read(b []byte) (int, error) {
 // refund stops charging for the body of a rejected request.
 func (s *meteredStream) refund() {
 	s.memory.Add(-2 * s.received)
+	s.memory.EndBody(s.received)
 	s.received, s.rejected = 0, true
 }
 

@@ -1,6 +1,7 @@
 package httpconn
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -138,7 +139,8 @@ func (x *exchange) charge(n int) error {
 	x.charged += n
 	c.Loop().Budget.Add(loop.Uploads, n)
 	c.Receiving(x.size, api.BodyTimeout)
-	if err := c.Memory().Grow(n, x.size); err != nil {
+	err := cmp.Or(c.Memory().Grow(n, x.size), c.Memory().Receive(n, x.size))
+	if err != nil {
 		return err
 	}
 	if x.size > loop.ReadBuffer && c.Loop().Budget.Exceeded(loop.Uploads) {
@@ -202,6 +204,7 @@ func (x *exchange) endHandler() {
 	}
 	x.owner.conn.Loop().Budget.Add(loop.Uploads, -x.charged)
 	x.owner.conn.Memory().Add(-x.charged)
+	x.owner.conn.Memory().EndBody(x.charged)
 	x.owner.conn.Receiving(0, 0)
 }
 

@@ -35,6 +35,7 @@ type Memory struct {
 	used       atomic.Int64
 	conns      atomic.Int64 // the part of used that AddConnection has charged
 	responses  atomic.Int64 // the part of used that GrowResponse has charged
+	bodies     atomic.Int64 // bytes that Receive has counted
 	reached    atomic.Uint64
 
 	gauge  atomic.Pointer[func() int64] // see Include
@@ -134,7 +135,7 @@ func (m *Memory) refresh() {
 // Grow charges n more bytes of a request body that then has a size. The charge stands even
 // after an error, which means that the request must be rejected.
 func (m *Memory) Grow(n, size int) error {
-	if m.Add(n); size > Allowance && (m.Pressure() >= Tight || m.tight.Load() && m.strainsHeap(size, readHeapUse())) {
+	if m.Add(n); size > Allowance && (m.Pressure() >= Tight || m.tight.Load() && readHeapUse().isBeyondLimit()) {
 		return m.Reject("this request body")
 	}
 	return nil

@@ -4,7 +4,7 @@ import "runtime/metrics"
 
 const (
 	collectorBytes = 56 << 20 // of Go's limit, but at most a quarter, without which the heap is crowded
-	crowdedShare   = 16       // of the budget, above which other requests exclude a large body from a crowded heap
+	crowdedShare   = 16       // of the budget, above which other bodies exclude a large one from a crowded heap
 )
 
 // heapUse is the Go runtime's memory, in bytes.
@@ -29,9 +29,22 @@ func (h heapUse) isCrowded() bool { return h.live > h.limit-min(collectorBytes, 
 
 func (h heapUse) isBeyondLimit() bool { return h.held > h.limit+h.limit/100 }
 
-// strainsHeap reports whether the collector could not keep up with a large body. Every replica copies an accepted body
-// several times, so a crowded heap takes only a few at once.
-func (m *Memory) strainsHeap(size int, h heapUse) bool {
-	others := m.used.Load() - m.conns.Load() - 2*int64(size) // a body is charged at most twice
-	return h.isBeyondLimit() || h.isCrowded() && others > m.limit.Load()/crowdedShare
+// Receive counts n more bytes of a request body from the network, which then has a size, until [Memory.EndBody]. It returns
+// an error for a large body beside too many others on a crowded heap, since every replica copies an accepted body
+// several times.
+func (m *Memory) Receive(n, size int) error { return m.receive(n, size, readHeapUse) }
+
+func (m *Memory) receive(n, size int, heap func() heapUse) error {
+	others := m.bodies.Add(int64(n)) - int64(size)
+	if size > Allowance && m.tight.Load() && others > m.limit.Load()/crowdedShare && heap().isCrowded() {
+		return m.Reject("this request body")
+	}
+	return nil
+}
+
+// EndBody stops counting the bytes that [Memory.Receive] was given for a body.
+func (m *Memory) EndBody(size int) {
+	if size != 0 {
+		m.bodies.Add(-int64(size))
+	}
 }

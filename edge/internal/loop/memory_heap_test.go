@@ -4,26 +4,30 @@ import "testing"
 
 func TestACrowdedHeapTakesOnlyAFewLargeBodiesAtOnce(t *testing.T) {
 	const mib = 1 << 20
-	small, large := uint64(217*mib), uint64(870*mib)
+	crowded, roomy := heapUse{limit: 217 * mib, live: 180 * mib}, heapUse{limit: 217 * mib, live: 150 * mib}
 	for _, c := range []struct {
-		name                string
-		heap                heapUse
-		others, connections int
-		want                bool
+		name                        string
+		heap                        heapUse
+		size, others, ended, idling int
+		want                        bool
 	}{
-		{"a burst on a crowded heap", heapUse{small, small, 180 * mib}, 4 * mib, 0, true},
-		{"one body on a crowded heap", heapUse{small, small, 180 * mib}, 0, 0, false},
-		{"one body beside idle connections", heapUse{small, small, 180 * mib}, 0, 20 * mib, false},
-		{"a burst on a roomy heap", heapUse{small, small, 150 * mib}, 20 * mib, 0, false},
-		{"a burst on a large heap that is seven eighths full", heapUse{large, large, large / 8 * 7}, 20 * mib, 0, false},
-		{"one body beyond the limit", heapUse{small, 230 * mib, 150 * mib}, 0, 0, true},
+		{name: "in a burst", heap: crowded, size: mib, others: 4 * mib, want: true},
+		{name: "alone", heap: crowded, size: 4 * mib},
+		{name: "after a burst", heap: crowded, size: mib, others: 4 * mib, ended: 4 * mib},
+		{name: "beside idle subscribers and pulls", heap: crowded, size: mib, idling: 10 * mib},
+		{name: "a small one in a burst", heap: crowded, size: Allowance, others: 4 * mib},
+		{name: "in a burst on a roomy heap", heap: roomy, size: mib, others: 20 * mib},
+		{name: "in a burst on a large node", heap: heapUse{limit: 870 * mib, live: 760 * mib}, size: mib, others: 20 * mib},
 	} {
 		var m Memory
 		m.limit.Store(27 * mib)
-		m.AddConnection(c.connections)
-		m.Add(c.others + 2*4*mib)
-		if got := m.strainsHeap(4*mib, c.heap); got != c.want {
-			t.Errorf("%s: got rejected = %v, want %v", c.name, got, c.want)
+		m.tight.Store(true)
+		m.Add(c.idling)
+		m.bodies.Add(int64(c.others))
+		m.EndBody(c.ended)
+		err := m.receive(c.size, c.size, func() heapUse { return c.heap })
+		if (err != nil) != c.want {
+			t.Errorf("%s: got %v, want rejected = %v", c.name, err, c.want)
 		}
 	}
 }
