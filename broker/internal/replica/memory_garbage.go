@@ -5,10 +5,25 @@ import (
 	"runtime/metrics"
 )
 
-// garbagePart of Go's memory limit must be garbage or free before a collection is worth waiting for. A node whose live
-// heap exceeds the limit would otherwise do nothing else. The part is small, since whatever was allocated during the last
-// collection counts as live.
-const garbagePart = 64
+const (
+	// garbagePart of Go's memory limit must be garbage or free before a collection is worth waiting for. The part is small,
+	// since whatever was allocated during the last collection counts as live.
+	garbagePart = 64
+	// beyondPart of the default limit is the memory above it. A node with a larger live heap has more than its limit says.
+	beyondPart = 6
+)
+
+// heapUse is the Go runtime's memory, in bytes.
+type heapUse struct {
+	limit uint64
+	held  uint64 // by the runtime
+	heap  uint64 // objects and free pages
+	live  uint64 // at the last collection
+}
+
+func (h heapUse) needsCollection() bool {
+	return h.held > h.limit && h.heap > h.live+h.limit/garbagePart && h.live < h.limit+h.limit/beyondPart
+}
 
 // awaitCollector collects garbage if it has taken the runtime beyond its limit. The runtime gives the collector at most
 // half of the CPU. Beyond that it lets the heap grow and keeps free pages, which on a nearly full node ends with the kernel.
@@ -18,13 +33,17 @@ func awaitCollector() {
 		{Name: "/memory/classes/total:bytes"},
 		{Name: "/memory/classes/heap/released:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"},
-		{Name: "/gc/heap/live:bytes"},
 		{Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/gc/heap/live:bytes"},
 	}
 	metrics.Read(samples)
-	limit, held := samples[0].Value.Uint64(), samples[1].Value.Uint64()-samples[2].Value.Uint64()
-	objects, live, free := samples[3].Value.Uint64(), samples[4].Value.Uint64(), samples[5].Value.Uint64()
-	if held > limit && objects+free > live+limit/garbagePart {
+	use := heapUse{
+		limit: samples[0].Value.Uint64(),
+		held:  samples[1].Value.Uint64() - samples[2].Value.Uint64(),
+		heap:  samples[3].Value.Uint64() + samples[4].Value.Uint64(),
+		live:  samples[5].Value.Uint64(),
+	}
+	if use.needsCollection() {
 		debug.FreeOSMemory()
 	}
 }
