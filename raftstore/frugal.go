@@ -16,6 +16,8 @@ const (
 	largeEntryBytes     = 8 << 10                // from which an entry is not read far ahead of the state machine,
 	applyWait           = 200 * time.Millisecond // unless that takes longer than this
 	sharedFrameBytes    = 64 << 10               // above which a frame's small entries get their own memory
+	frugalInboxBytes    = 12 << 20               // of a follower's queued entries, which a frugal leader does not reach
+	inboxWait           = appendTimeout / 2      // for which more of them delay the leader's connection
 )
 
 // appendEntries returns the number of entries in a full append.
@@ -83,6 +85,18 @@ func (g *Group) paceRead(e *raft.Log) {
 		return
 	}
 	for began := time.Now(); e.Index > g.machine.applied.Load()+2*frugalAppendEntries && time.Since(began) < applyWait; {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// awaitInbox delays the reader of a connection while a follower has many bytes queued. A leader that is not frugal sends a
+// whole window of full appends, which is 128 MiB. Its appends for other groups wait too.
+func (p *groupTransport) awaitInbox() {
+	g := p.replica
+	for began := time.Now(); g.store.opts.Frugal && g.admitted.Load() > frugalInboxBytes && time.Since(began) < inboxWait; {
+		if p.ctx.Err() != nil {
+			return
+		}
 		time.Sleep(time.Millisecond)
 	}
 }

@@ -234,7 +234,11 @@ func (m *mux) request(o *outbox, node string, f peerFrame, b *burst) error {
 	if err != nil {
 		return err
 	}
-	return p.take(inbound{from: o, frame: f, command: cmd}, b)
+	err = p.take(inbound{from: o, frame: f, command: cmd}, b)
+	if len(f.body) > sharedFrameBytes { // never on the connection for heartbeats
+		p.awaitInbox()
+	}
+	return err
 }
 
 func refuse(o *outbox, f peerFrame, err error) {
