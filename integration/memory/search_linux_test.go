@@ -118,6 +118,9 @@ func (s *site) runMix(r *rand.Rand) {
 		longTopics, uuidTopics, scheduledEvents, eventIDs, producers, largeEvents, coldReads, deletions, backups, leases,
 		failingWebhooks(190, 24), failingWebhooks(20, 1),
 	}
+	if baseline != "" { // while an operation makes it a leader, it opens more events than a small successor can load
+		all[len(all)-2] = failingWebhooks(20, 24)
+	}
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	mix, op := all[:2+r.IntN(3)], operations[r.IntN(len(operations))]
 	s.Logf("%q with %s", names(mix), op.name)
