@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"math"
 	"sync"
 	"time"
 
@@ -29,6 +30,8 @@ type MemoryLog interface {
 type memoryVerdict struct {
 	measures ceiling.Measures
 	full     string // the name of a node that is full; "" for the leader
+
+	readerMemory int64 // the least of the other nodes; 0 before the first decision
 }
 
 // memoryDuty is a leader's state for the measures of one partition.
@@ -59,7 +62,7 @@ func (b *batcher) memoryVerdict(entryBytes int) memoryVerdict {
 }
 
 func (b *batcher) decideOnMemory() memoryVerdict {
-	v := memoryVerdict{measures: MemoryOf(b.broker).Account().Decide()}
+	v := memoryVerdict{measures: MemoryOf(b.broker).Account().Decide(), readerMemory: math.MaxInt64}
 	if log, ok := b.log.(MemoryLog); ok {
 		for name, account := range log.PeerMemory() {
 			measures := account.Decide()
@@ -67,12 +70,32 @@ func (b *batcher) decideOnMemory() memoryVerdict {
 				v.full = "node " + name
 			}
 			v.measures |= measures
+			v.readerMemory = min(v.readerMemory, account.ReaderMemory())
 		}
 	}
 	if !b.broker.options.has(internode.MemoryCeiling) { // ids would never expire, since only another id makes them
 		v.measures &^= ceiling.ShortenWindow | ceiling.RefuseIDs
 	}
 	return v
+}
+
+// ReaderMemory returns the least [ceiling.Account.ReaderMemory] of this node, and of those that may succeed it as a leader.
+// They would have to load its readers' open events.
+func (m Memory) ReaderMemory() int64 {
+	least := m.Recent().ReaderMemory()
+	for _, p := range m.broker.replicas() {
+		if here := m.broker.batcherOf(p.ID()); here != nil {
+			least = min(least, here.memory.readerMemory())
+		}
+	}
+	return least
+}
+
+// readerMemory returns that of the last verdict, and so asks no other node.
+func (d *memoryDuty) readerMemory() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return cmp.Or(d.verdict.readerMemory, math.MaxInt64)
 }
 
 // refusal returns the error of a request that a measure forbids. Older nodes would take memory_full for a permanent error.

@@ -1,5 +1,7 @@
 package ceiling
 
+import "math"
+
 // maxSpareBytes is what a node needs for its newest events, its log entries and its requests. It keeps as much again for a
 // second copy of a replica.
 const maxSpareBytes = 56 << 20
@@ -69,3 +71,12 @@ func (s State) Needed() int64 { return s.Firm + maxSpareBytes*5/4 + max(s.Larges
 // ClientRoom returns what the state leaves for clients. It is negative if the state takes too much, and only meaningful
 // with a ceiling.
 func (a Account) ClientRoom() int64 { return a.Limit() - a.peak() - a.spare()*5/4 }
+
+// ReaderMemory returns the memory of which the open events of webhooks and consumers may take their part. That is the
+// limit, less up to three quarters as the state grows, or [math.MaxInt64] without a ceiling.
+func (a Account) ReaderMemory() int64 {
+	if a.Ceiling() == 0 {
+		return math.MaxInt64
+	}
+	return min(a.Limit(), max(a.Limit()/4, 2*a.ClientRoom()))
+}

@@ -3,6 +3,7 @@
 package memory
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"syscall"
@@ -93,4 +94,23 @@ func TestAFullNodeSurvivesLargeEventsAndColdReadsWhileAPeerRestarts(t *testing.T
 	}
 	stop()
 	s.wantAlive()
+}
+
+func TestASmallNodeCanSucceedALargeLeaderOfFailingWebhooks(t *testing.T) {
+	s := startSite(t, 1, 4096, 4096, 256)
+	s.createExistingTopics()
+	transfer := func(to *limitedNode) {
+		s.processes[0].Wait("the leader "+to.Name, func() error {
+			s.wantAlive()
+			status, err := s.processes[0].Status()
+			if err != nil || status.Partitions[0].Leader == to.Name {
+				return err
+			}
+			return errors.New(s.call(s.Context(), http.MethodPost, "/v1/cluster/partitions/0/transfer", fmt.Sprintf(`{"to":%q}`, to.Name)))
+		})
+	}
+	transfer(s.nodes[0])
+	s.runFor(25*time.Second, failingWebhooks(400, 24))
+	transfer(s.nodes[2])
+	s.runFor(10 * time.Second)
 }
