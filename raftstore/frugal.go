@@ -16,8 +16,7 @@ const (
 	largeEntryBytes     = 8 << 10                // from which an entry is not read far ahead of the state machine,
 	applyWait           = 200 * time.Millisecond // unless that takes longer than this
 	sharedFrameBytes    = 64 << 10               // above which a frame's small entries get their own memory
-	frugalInboxBytes    = 12 << 20               // of a follower's queued entries, which a frugal leader does not reach
-	inboxWait           = appendTimeout / 2      // for which more of them delay the leader's connection
+	inboxWait           = appendTimeout / 2      // for which a full inbox delays a leader's connection
 )
 
 // appendEntries returns the number of entries in a full append.
@@ -89,16 +88,35 @@ func (g *Group) paceRead(e *raft.Log) {
 	}
 }
 
-// awaitInbox delays the reader of a connection while a follower has many bytes queued. A leader that is not frugal sends a
-// whole window of full appends, which is 128 MiB. Its appends for other groups wait too.
+// awaitInbox delays the reader of a connection while the node has more than [Options.InboxBytes] queued. Each leader that is
+// not frugal sends a whole window of full appends, which is 128 MiB. Its appends for other groups wait too.
 func (p *groupTransport) awaitInbox() {
-	g := p.replica
-	for began := time.Now(); g.store.opts.Frugal && g.admitted.Load() > frugalInboxBytes && time.Since(began) < inboxWait; {
+	limit := p.replica.store.opts.InboxBytes
+	for began := time.Now(); limit > 0 && p.replica.backlog() > limit && time.Since(began) < inboxWait; {
 		if p.ctx.Err() != nil {
 			return
 		}
 		time.Sleep(time.Millisecond)
 	}
+}
+
+// backlog returns the bytes that wait for the disk, and for the node's followers if this one is among them. Proposals do
+// not count, since they may wait for the peer that the backlog delays.
+func (g *Group) backlog() int64 {
+	s := g.store
+	queued, _ := s.wal.Size()
+	if g.admitted.Load() == 0 {
+		return queued
+	}
+	s.mu.Lock()
+	groups := s.openGroups()
+	s.mu.Unlock()
+	for _, other := range groups {
+		if !other.IsLeader() {
+			queued += other.admitted.Load()
+		}
+	}
+	return queued
 }
 
 // detachSmall copies the small entries of a large frame. The state machine may keep one for long, and with it the frame.

@@ -222,7 +222,7 @@ func parseRequest(f peerFrame, h raft.RPCHeader) (any, error) {
 	}
 }
 
-// take queues a request. It never blocks, since it runs on the reader of a connection, which all groups share.
+// take queues a request. It does not wait for room, since it runs on the reader of a connection, which all groups share.
 func (p *groupTransport) take(in inbound, b *burst) error {
 	in.frame.body = nil
 	in.answer = make(chan raft.RPCResponse, 1)

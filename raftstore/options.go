@@ -37,6 +37,10 @@ type Options struct {
 	// memory. Followers may then catch up more slowly on large entries.
 	Frugal bool
 
+	// InboxBytes limits the entries that wait for this node's followers or for its disk. Beyond it, the leaders' large
+	// appends are delayed. 0 means no limit.
+	InboxBytes int64
+
 	// Rebuild decides about replicas whose stored data is damaged. If it returns nil, they are rebuilt: they start
 	// empty under new ids, and their leaders send them the data. The damaged files are kept in Dir/quarantine. If it
 	// returns an error, Open or OpenGroup returns that error. This is right for a node that has the only replica. nil

@@ -23,6 +23,8 @@ const (
 	leastCeilingBytes = 1 << 20
 	idleNodeBytes     = 32 << 20 // that the runtime holds beside the state
 	frugalBelow       = 2 << 30  // Go's memory limit below which the Raft store limits the bytes of its queues
+	inboxPart         = 16       // of that limit, for the entries that a frugal node queues from its leaders,
+	leastInboxBytes   = 12 << 20 // but at least what one frugal leader sends
 	recordedStep      = 8 << 20  // by which the state must have changed, and by an eighth, before the data directory records it
 
 	ceilingOff = "off"
@@ -84,6 +86,14 @@ func (w *memoryWatch) observe(use heapUse) {
 func (w *memoryWatch) isFrugal() bool {
 	limit := ceiling.Account{Limits: w.limits()}.Limit()
 	return limit > 0 && limit < frugalBelow
+}
+
+// inboxBytes returns how many bytes of its leaders' entries the node may queue, 0 for any number.
+func (w *memoryWatch) inboxBytes() int64 {
+	if !w.isFrugal() {
+		return 0
+	}
+	return max(leastInboxBytes, ceiling.Account{Limits: w.limits()}.Limit()/inboxPart)
 }
 
 // watchMemory keeps the limits current, and the data directory's record of the state, until ctx ends.

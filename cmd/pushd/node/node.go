@@ -236,7 +236,7 @@ func (n *Node) openStore() error {
 	n.broker = broker.New(brokerOptions)
 	options := raftstore.Options{
 		Dir: n.dir.Path, NodeID: n.dir.NodeID, Log: n.log, Synced: n.telemetry.Sync, MinFree: int64(n.cfg.MinFreeMiB) << 20, SnapshotBytes: n.cfg.SnapshotBytes, TransferRate: int64(n.cfg.TransferMiB) << 20,
-		Listener: n.link.Listen(peer.KindRaft), Frugal: n.memory.isFrugal(),
+		Listener: n.link.Listen(peer.KindRaft), Frugal: n.memory.isFrugal(), InboxBytes: n.memory.inboxBytes(),
 		Dial: func(ctx context.Context, id string) (net.Conn, error) {
 			conn, err := n.link.Dial(ctx, id, peer.KindRaft)
 			if errors.Is(err, peer.ErrGone) {
