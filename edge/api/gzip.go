@@ -37,7 +37,8 @@ func (a *Publishing) withPayload(w http.ResponseWriter, r *http.Request, limit i
 	}
 	body, err := readBody(w, r, wireLimit)
 	if err == nil && compressed && len(body) > 0 {
-		budget := &inflateBudget{used: &a.inflated, memory: a.Memory}
+		budget := &inflateBudget{used: &a.inflated, memory: a.Memory, compressed: len(body)}
+		budget.bodies, _ = a.Memory.(bodyCounter)
 		defer budget.release()
 		body, err = inflate(body, limit, budget)
 	}
@@ -68,9 +69,11 @@ func inflate(compressed []byte, limit int, budget *inflateBudget) (body []byte, 
 
 // An inflateBudget charges the bytes written to it to the node's total.
 type inflateBudget struct {
-	used   *atomic.Int64
-	taken  int64
-	memory memoryBudget // optional
+	used       *atomic.Int64
+	taken      int64
+	compressed int          // bytes of the body as it was received
+	memory     memoryBudget // optional
+	bodies     bodyCounter  // optional
 }
 
 // memoryBudget is the node's budget for clients.
@@ -79,13 +82,26 @@ type memoryBudget interface {
 	Grow(bytes, size int) error
 }
 
+// bodyCounter is a [memoryBudget] that limits the large bodies in progress.
+type bodyCounter interface {
+	Receive(bytes, size int) error
+	EndBody(size int)
+}
+
 func (b *inflateBudget) Write(p []byte) (int, error) {
 	b.taken += int64(len(p))
 	used := b.used.Add(int64(len(p)))
+	var crowded error
+	if b.bodies != nil {
+		crowded = b.bodies.Receive(len(p), b.compressed+int(b.taken))
+	}
 	if b.memory != nil {
 		if err := b.memory.Grow(len(p), int(b.taken)); err != nil {
 			return 0, err
 		}
+	}
+	if crowded != nil {
+		return 0, crowded
 	}
 	if used > maxInflatedBytes {
 		return 0, protocol.Overloaded.Errorf("too many compressed publishes are in progress; nothing was stored")
@@ -97,5 +113,8 @@ func (b *inflateBudget) release() {
 	b.used.Add(-b.taken)
 	if b.memory != nil {
 		b.memory.Add(-int(b.taken))
+	}
+	if b.bodies != nil {
+		b.bodies.EndBody(int(b.taken))
 	}
 }
