@@ -31,7 +31,7 @@ type memoryVerdict struct {
 	measures ceiling.Measures
 	full     string // the name of a node that is full; "" for the leader
 
-	readerMemory int64 // the least of the other nodes; 0 before the first decision
+	readerMemory int64 // the least of the other nodes
 }
 
 // memoryDuty is a leader's state for the measures of one partition.
@@ -80,22 +80,27 @@ func (b *batcher) decideOnMemory() memoryVerdict {
 }
 
 // ReaderMemory returns the least [ceiling.Account.ReaderMemory] of this node, and of those that may succeed it as a leader.
-// They would have to load its readers' open events.
+// They would have to load its readers' open events. While it is called, the leaders keep asking those nodes.
 func (m Memory) ReaderMemory() int64 {
 	least := m.Recent().ReaderMemory()
 	for _, p := range m.broker.replicas() {
 		if here := m.broker.batcherOf(p.ID()); here != nil {
-			least = min(least, here.memory.readerMemory())
+			least = min(least, here.readerMemory())
 		}
 	}
 	return least
 }
 
-// readerMemory returns that of the last verdict, and so asks no other node.
-func (d *memoryDuty) readerMemory() int64 {
+// readerMemory returns that of a recent verdict. It decides again for a partition without publishes.
+func (b *batcher) readerMemory() int64 {
+	d := &b.memory
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	return cmp.Or(d.verdict.readerMemory, math.MaxInt64)
+	v, isRecent := d.verdict, time.Since(d.decidedAt) < reliefPeriod
+	d.mu.Unlock()
+	if !isRecent {
+		v = b.memoryVerdict(0)
+	}
+	return v.readerMemory
 }
 
 // refusal returns the error of a request that a measure forbids. Older nodes would take memory_full for a permanent error.

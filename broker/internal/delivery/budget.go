@@ -43,7 +43,7 @@ func (d *Dispatcher) useRoom(n *reader) {
 	}
 	d.readOn(n)
 	if n.HeldBack() && d.heldBack.allow() {
-		d.log.Warn("webhooks or consumers fall behind, because unfinished events fill their part of the memory; repair or delete the failing ones, or add memory",
+		d.log.Warn("webhooks or consumers fall behind, because unfinished events fill their part of the memory; repair or delete the failing ones, or add memory to the smallest storage node",
 			"limit", d.budget.Limit)
 	}
 }
@@ -68,5 +68,5 @@ func (d *Dispatcher) budgetWarning() string {
 	if len(held) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("unfinished events fill their part of the memory, so webhooks or consumers fall behind (%d, such as %s); repair or delete the failing ones, or add memory", len(held), first)
+	return fmt.Sprintf("unfinished events fill their part of the memory, so webhooks or consumers fall behind (%d, such as %s); repair or delete the failing ones, or add memory to the smallest storage node", len(held), first)
 }
