@@ -128,6 +128,7 @@ type Broker struct {
 	endChecks endChecks
 	commits   commitGate
 	memory    memoryWatch
+	turns     turns
 
 	options Options // with defaults filled in
 
@@ -193,7 +194,7 @@ func newBroker(o Options) *Broker {
 	o.TailBytes, o.ScrubRate = cmp.Or(o.TailBytes, replica.DefaultTailBytes), cmp.Or(o.ScrubRate, defaultScrubRate)
 	b := &Broker{
 		options: o, partitions: map[uint16]*replica.Replica{}, queues: map[uint16]*queue{},
-		batchers: map[uint16]*batcher{}, budget: replica.NewBudget(),
+		batchers: map[uint16]*batcher{}, budget: replica.NewBudget(), turns: newTurns(),
 	}
 	b.commits.broker = b
 	b.salt.Store(new(wire.Salt))

@@ -240,13 +240,20 @@ func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
 	}
 	var encoded encodedBatch
 	for {
+		endTurn, err := q.broker.turns.take(ctx, sizeOf(batch), MemoryOf(q.broker).Recent().Limit())
+		if err != nil {
+			q.refuse(batch, q.refusal(protocol.Overloaded.Errorf("too many large events are under way, so nothing was stored; retry with backoff"), unknown))
+			return
+		}
 		if encoded.events == 0 || unknown == nil || lane == nil { // a numbered batch that may be stored cannot change
 			if batch = beginAttempt(batch, lane); len(batch) == 0 {
+				endTurn()
 				return
 			}
 			encoded = encodeBatch(q.partition, batch)
 		}
 		results, err := q.broker.propose(ctx, q.partition, &encoded)
+		endTurn()
 		if err == nil {
 			q.finish(ctx, batch, results, unknown)
 			return

@@ -3,6 +3,7 @@
 package memory
 
 import (
+	"compress/gzip"
 	"context"
 	"fmt"
 	"io"
@@ -27,7 +28,17 @@ const (
 var (
 	padding    = strings.Repeat("n", 225)
 	largeEvent = strings.Repeat("x", 1<<20)
+
+	compressedEvent = compress(largeEvent)
 )
+
+func compress(text string) string {
+	var compressed strings.Builder
+	w := gzip.NewWriter(&compressed)
+	_, _ = io.WriteString(w, text)
+	_ = w.Close()
+	return compressed.String()
+}
 
 func longTopic(n int64) string { return fmt.Sprintf("flood.%s.%d", padding, n) }
 
@@ -83,6 +94,14 @@ var producers = load{name: "producers", clients: 8, step: func(ctx context.Conte
 
 var largeEvents = load{name: "large events", clients: 64, step: func(ctx context.Context, s *site) {
 	s.call(ctx, http.MethodPost, fmt.Sprintf("/v1/topics/large.%d/events", rand.N(largeTopics)), largeEvent)
+}}
+
+var spreadEvents = load{name: "large events in all partitions", clients: 64, step: func(ctx context.Context, s *site) {
+	s.call(ctx, http.MethodPost, fmt.Sprintf("/v1/topics/busy.%d/events", rand.N(busyTopics)), largeEvent)
+}}
+
+var compressedEvents = load{name: "compressed events", clients: 64, step: func(ctx context.Context, s *site) {
+	s.call(ctx, http.MethodPost, fmt.Sprintf("/v1/topics/large.%d/events", rand.N(largeTopics)), compressedEvent, "Content-Encoding", "gzip")
 }}
 
 var coldReads = load{name: "cold reads", clients: 16, step: func(ctx context.Context, s *site) {

@@ -79,19 +79,51 @@ func TestIDsKillNoNodeNorItsNextStart(t *testing.T) {
 	s.runUntilStored(s.stored.Load()+100_000, eventIDs)
 }
 
-func TestAFullNodeSurvivesLargeEventsAndColdReadsWhileAPeerRestarts(t *testing.T) {
+// allowSlowStarts is for tests that restart a node under a saturating load.
+func allowSlowStarts(t *testing.T) {
 	usual := harness.ReadyWithin
 	harness.ReadyWithin = harness.SlowWithin
 	t.Cleanup(func() { harness.ReadyWithin = usual })
-	s := startSite(t, 6, 256, 256, 256)
-	s.createExistingTopics()
-	s.runUntilRefused(longTopics)
-	s.runFor(2*mixTime, eventIDs) // each replica keeps 100,000 above the ceiling
-	stop := s.start(uuidTopics, coldReads, largeEvents, failingWebhooks(20, 1))
-	for _, n := range s.nodes {
-		s.runFor(mixTime)
-		n.restart(syscall.SIGKILL)
+}
+
+func TestAFullNodeSurvivesLargeEventsAndColdReadsWhileAPeerRestarts(t *testing.T) {
+	allowSlowStarts(t)
+	for _, large := range []load{largeEvents, compressedEvents} {
+		t.Run(large.name, func(t *testing.T) {
+			s := startSite(t, 6, 256, 256, 256)
+			s.createExistingTopics()
+			s.runUntilRefused(longTopics)
+			s.runFor(2*mixTime, eventIDs) // each replica keeps 100,000 above the ceiling
+			stop := s.start(uuidTopics, coldReads, large, failingWebhooks(20, 1))
+			for _, n := range s.nodes {
+				s.runFor(mixTime)
+				n.restart(syscall.SIGKILL)
+			}
+			stop()
+			s.wantAlive()
+		})
 	}
+}
+
+func TestLargeEventsInManyPartitionsKillNoEmptyNode(t *testing.T) {
+	s := startSite(t, 16, 256, 256, 256)
+	s.createExistingTopics()
+	s.runFor(3*mixTime, spreadEvents)
+}
+
+func TestASmallFollowerOfManyPartitionsCatchesUpWithLargeLeaders(t *testing.T) {
+	allowSlowStarts(t)
+	s := startSite(t, 16, 4096, 4096, 256)
+	s.createExistingTopics()
+	stop := s.start(spreadEvents)
+	small := s.nodes[2]
+	for range 3 {
+		s.runFor(mixTime)
+		small.Freeze()
+		s.runFor(mixTime)
+		small.Send(syscall.SIGCONT)
+	}
+	small.restart(syscall.SIGKILL)
 	stop()
 	s.wantAlive()
 }

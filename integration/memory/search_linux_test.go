@@ -87,7 +87,7 @@ func TestNoMixOfLoadsKillsANode(t *testing.T) {
 
 func runMixes(t *testing.T, r *rand.Rand) {
 	mib := number("PUSHD_MIB", 256)
-	partitions := []int{2, 3, 3, 6}[r.IntN(4)] // with 2, a second copy takes the most
+	partitions := []int{2, 3, 3, 6, 12}[r.IntN(5)] // with 2, a second copy takes the most
 	if baseline != "" {
 		partitions = 2 // the cluster spreads its leaders evenly
 	}
@@ -101,6 +101,7 @@ func runMixes(t *testing.T, r *rand.Rand) {
 	}
 	s.createExistingTopics()
 	check := s.addBystander()
+	s.runFor(mixTime, spreadEvents) // an empty node does not economize
 
 	filling := [][]load{{longTopics}, {longTopics}, {longTopics, scheduledEvents}, {longTopics, eventIDs}}[r.IntN(4)]
 	t.Logf("%d partitions are filled with %q", s.partitions, names(filling))
@@ -115,8 +116,8 @@ func runMixes(t *testing.T, r *rand.Rand) {
 
 func (s *site) runMix(r *rand.Rand) {
 	all := []load{
-		longTopics, uuidTopics, scheduledEvents, eventIDs, producers, largeEvents, coldReads, deletions, backups, leases,
-		failingWebhooks(190, 24), failingWebhooks(20, 1),
+		longTopics, uuidTopics, scheduledEvents, eventIDs, producers, largeEvents, spreadEvents, compressedEvents, coldReads,
+		deletions, backups, leases, failingWebhooks(190, 24), failingWebhooks(20, 1),
 	}
 	if baseline != "" { // while an operation makes it a leader, it opens more events than a small successor can load
 		all[len(all)-2] = failingWebhooks(20, 24)

@@ -145,7 +145,8 @@ func (n *Node) clientRoom() (bytes int64, tight bool) {
 }
 
 // awaitsCollector reports whether large requests are rejected while the runtime holds more than its limit. If the
-// state alone keeps it there, that would never end.
+// state alone keeps it there, that would never end. A node with a raised ceiling has more memory, until it economizes.
 func awaitsCollector(a ceiling.Account) bool {
-	return a.Decide().Has(ceiling.Economize) && a.Total()+idleNodeBytes < a.Runtime
+	hasMore := a.Limit() > a.Runtime && !a.Decide().Has(ceiling.Economize)
+	return !hasMore && a.Total()+idleNodeBytes < a.Runtime
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"net/http"
 	"strings"
 	"testing"
@@ -214,7 +215,8 @@ func TestLargeRequestsAwaitTheCollectorOnlyIfItCanReachTheLimit(t *testing.T) {
 	}{
 		"a full node of 256 MiB":      {137, 217, 0, true},
 		"a full node of 128 MiB":      {67, 108, 0, true},
-		"a node with room":            {50, 217, 0, false},
+		"a node with room":            {50, 217, 0, true},
+		"a raised ceiling with room":  {50, 217, 512, false},
 		"a limit below an idle node":  {13, 32, 0, false},
 		"a ceiling beyond that limit": {500, 217, 512, false},
 	} {
@@ -232,4 +234,19 @@ func TestTheCeilingIsASizeOrOff(t *testing.T) {
 			t.Errorf("%q: got %d, %v, want %d", text, got, err, want)
 		}
 	}
+}
+
+func TestReadersFollowTheSmallestFollowerWithoutPublishes(t *testing.T) {
+	inSim(t, func(_ *testing.T, s *sim) {
+		isLimited := func() bool {
+			return min(broker.MemoryOf(s.node(0).broker).ReaderMemory(), broker.MemoryOf(s.node(1).broker).ReaderMemory()) < math.MaxInt64
+		}
+		s.limitMemory(map[int]string{2: "4MiB"})
+		s.found()
+		s.within(time.Minute, "the small follower's limit", isLimited)
+		s.limitMemory(nil)
+		s.Crash(2)
+		s.Start(2)
+		s.within(time.Minute, "no limit", func() bool { return !isLimited() })
+	})
 }
