@@ -13,12 +13,14 @@ type State struct {
 	Elastic int64 `json:"elastic"` // what gives way or has a small bound, such as older event ids and the indexes of growing segments
 	IDs     int64 `json:"ids"`     // the part of Elastic that a shorter deduplication window could free
 	Loading int64 `json:"-"`       // what a snapshot that is being restored is about to take
+
+	Promised int64 `json:"promised,omitempty"` // what Firm can still gain that is never refused: the last ids, and producers
 }
 
 // Add returns the state of s and other together.
 func (s State) Add(other State) State {
 	return State{
-		Firm: s.Firm + other.Firm, Largest: max(s.Largest, other.Largest),
+		Firm: s.Firm + other.Firm, Largest: max(s.Largest, other.Largest), Promised: s.Promised + other.Promised,
 		Elastic: s.Elastic + other.Elastic, IDs: s.IDs + other.IDs, Loading: s.Loading + other.Loading,
 	}
 }
@@ -47,12 +49,16 @@ func (a Account) Ceiling() int64 {
 	if a.Setting > 0 || a.Runtime == 0 {
 		return a.Setting
 	}
-	return max(1, a.Runtime-a.overshoot()-a.spare()-max(a.Largest, a.spare()))
+	room := a.Runtime - a.spare() - max(a.Largest, a.spare())
+	return max(1, room/3, room-a.overshoot())
 }
 
-// overshoot returns what a small node keeps free because the runtime exceeds its limit under load, by up to the spare.
-// The memory above the default limit, about 3/16 of it, covers that on a larger node.
-func (a Account) overshoot() int64 { return max(0, a.spare()-a.Runtime/16*3) }
+// overshoot returns what a node keeps free because the runtime exceeds its limit under load, by up to the spare, and for
+// what is promised beyond the margin of [RefuseIDs]. The memory above the default limit, about 3/16 of it, covers that on
+// a larger node.
+func (a Account) overshoot() int64 {
+	return max(0, a.spare()+max(0, a.Promised-a.spare()/2)-a.Runtime/16*3)
+}
 
 // Limit returns the memory that the node is taken to have, or 0 if that is unknown. An operator who raises the ceiling
 // vouches for memory beyond Go's limit.
@@ -73,10 +79,10 @@ func (s State) Needed() int64 { return s.Firm + maxSpareBytes*5/4 + max(s.Larges
 func (a Account) ClientRoom() int64 { return a.Limit() - a.peak() - a.spare()*5/4 }
 
 // ReaderMemory returns the memory of which the open events of webhooks and consumers may take their part. That is the
-// limit, less up to three quarters as the state grows, or [math.MaxInt64] without a ceiling.
+// limit, down to an eighth of it as the state nears the ceiling, or [math.MaxInt64] without a ceiling.
 func (a Account) ReaderMemory() int64 {
 	if a.Ceiling() == 0 {
 		return math.MaxInt64
 	}
-	return min(a.Limit(), max(a.Limit()/4, 2*a.ClientRoom()))
+	return min(a.Limit(), a.Limit()/8+2*max(0, a.Ceiling()-a.peak()))
 }

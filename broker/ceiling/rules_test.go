@@ -6,7 +6,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-const mib = 1 << 20
+const (
+	mib = 1 << 20
+
+	promisedPerReplica = 6_640_000 // for 100,000 ids and 10,000 producers
+)
 
 // nodeOf returns the account of a node with so many MiB, whose state is spread over some replicas. Its elastic
 // state is ids.
@@ -51,6 +55,31 @@ func TestAFullNodeHasRoomToRestoreASnapshotUnderLoad(t *testing.T) {
 	}
 }
 
+func TestTheCeilingLeavesRoomForTheIDsOfManyReplicas(t *testing.T) {
+	for _, c := range []struct{ memoryMiB, replicas, wantMiB int64 }{
+		{256, 3, 95},
+		{256, 4, 95},
+		{256, 12, 46},
+		{256, 64, 36},
+		{1024, 12, 758},
+		{1024, 64, 488},
+	} {
+		a := nodeOf(c.memoryMiB, c.replicas, 0, 0)
+		a.Promised = c.replicas * promisedPerReplica
+		if got := a.Ceiling() / mib; got != c.wantMiB {
+			t.Errorf("%d MiB, %d replicas: got a ceiling of %d MiB, want %d", c.memoryMiB, c.replicas, got, c.wantMiB)
+		}
+	}
+}
+
+func TestReadersGiveWayAsTheStateNearsTheCeiling(t *testing.T) {
+	for firmMiB, wantMiB := range map[int64]int64{0: 217, 50: 117, 96: 27, 140: 27} {
+		if got := nodeOf(256, 3, firmMiB*mib, 0).ReaderMemory() / mib; got != wantMiB {
+			t.Errorf("%d MiB firm: got %d MiB for readers, want %d", firmMiB, got, wantMiB)
+		}
+	}
+}
+
 func TestIDsDoNotPayForOtherElasticState(t *testing.T) {
 	a := nodeOf(256, 12, 109*mib, 46*mib) // the tombstones of 12 replicas
 	a.IDs = mib
@@ -71,6 +100,7 @@ func TestNothingIsRefusedThatTheSizingFormulaAllows(t *testing.T) {
 		topics := (left - pending - 70*ids) / 512
 		firmIDs := min(ids, replicas*100_000)
 		a := nodeOf(memory, replicas, pending+topics*longTopic+firmIDs*id, (ids-firmIDs)*id)
+		a.Promised = replicas*promisedPerReplica - firmIDs*id
 		if got := a.Decide(); got.Has(RefuseGrowth | ShortenWindow | RefuseIDs | RefuseReplicas) {
 			t.Fatalf("%+v: got %06b, want no refusal and the whole window", a, got)
 		}

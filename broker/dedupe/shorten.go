@@ -16,6 +16,9 @@ const (
 	resultBytes   = 64 // of a producer's event, with the unused room of its slice
 )
 
+// MostFirmBytes is the greatest sum of the firm parts of [IDs.Memory] and [Producers.Memory].
+const MostFirmBytes = minIDs*idBytes + maxProducers*(producerBytes+resultBytes)
+
 // Memory estimates the bytes of the ids that are always kept, and of the others.
 func (d *IDs) Memory() (firm, elastic int64) {
 	n := int64(d.ring.len())

@@ -105,6 +105,22 @@ func TestAFullNodeSurvivesLargeEventsAndColdReadsWhileAPeerRestarts(t *testing.T
 	}
 }
 
+func TestIDsAndProducersOfManyPartitionsKillNoFullNode(t *testing.T) {
+	allowSlowStarts(t)
+	s := startSite(t, 12, 256, 256, 256)
+	s.createExistingTopics()
+	s.runUntilRefused(longTopics)
+	filled := s.stored.Load()
+	s.runUntil("the ids", func() bool { return s.stored.Load() >= filled+2_000_000 }, eventIDs, producers)
+	stop := s.start(eventIDs, producers, longTopics, scheduledEvents, coldReads)
+	for _, n := range s.nodes {
+		s.runFor(mixTime)
+		n.restart(syscall.SIGKILL)
+	}
+	stop()
+	s.wantAlive()
+}
+
 func TestLargeEventsInManyPartitionsKillNoEmptyNode(t *testing.T) {
 	s := startSite(t, 16, 256, 256, 256)
 	s.createExistingTopics()

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pushd/pushd/broker/ceiling"
+	"github.com/pushd/pushd/broker/dedupe"
 )
 
 const (
@@ -62,6 +63,8 @@ func (p *Replica) measureMemory() {
 	s := ceiling.State{
 		Firm: idle + int64(p.pending.Stats(0).Bytes) + firmIDs + firmProducers,
 		IDs:  elasticIDs + elasticProducers,
+
+		Promised: max(0, dedupe.MostFirmBytes-firmIDs-firmProducers),
 	}
 	s.Elastic = s.IDs + max(0, p.topics.Bytes()-idle)
 	s.Elastic += int64(len(p.tombstones.ByName)) * tombstoneBytes // they are few; as firm state, they would undo a deletion

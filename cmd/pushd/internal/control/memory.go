@@ -35,6 +35,7 @@ func (m peerMemory) estimate(followed, shared ceiling.State) ceiling.Account {
 	a.Largest = max(shared.Largest, a.Largest+followed.Largest-m.before.Largest)
 	a.Elastic = max(0, a.Elastic+followed.Elastic-m.before.Elastic)
 	a.IDs = max(0, a.IDs+followed.IDs-m.before.IDs)
+	a.Promised = max(0, a.Promised+followed.Promised-m.before.Promised)
 	return a
 }
 
