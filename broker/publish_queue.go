@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -239,10 +240,11 @@ func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
 		defer q.freeLane(lane)
 	}
 	var encoded encodedBatch
+	var last error // of the previous attempt
 	for {
-		endTurn, err := q.broker.turns.take(ctx, sizeOf(batch), MemoryOf(q.broker).Recent().Limit())
+		endTurn, err := q.broker.turns.take(ctx, sizeOf(batch), q.broker.turnBytes())
 		if err != nil {
-			q.refuse(batch, q.refusal(protocol.Overloaded.Errorf("too many large events are under way, so nothing was stored; retry with backoff"), unknown))
+			q.refuse(batch, q.refusal(cmp.Or(last, err), unknown))
 			return
 		}
 		if encoded.events == 0 || unknown == nil || lane == nil { // a numbered batch that may be stored cannot change
@@ -275,6 +277,7 @@ func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
 		if unknown == nil {
 			noteRefusal(batch, q.refusal(err, nil))
 		}
+		last = err
 		Pause(ctx, retryPause)
 	}
 }

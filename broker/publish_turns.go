@@ -6,13 +6,16 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/pushd/pushd/protocol"
 )
 
 const (
 	largeBatchBytes = 32 << 10    // from which a batch needs a turn
-	turnsPart       = 24          // of the node's memory limit, for the large batches that it has under way
+	turnsPart       = 24          // of the node's memory limit, for the large batches that it has under way,
+	frugalTurnsPart = 96          // and the same while it economizes
 	turnUnits       = 1 << 16     // into which that part is divided, since the limit can change
-	longestTurn     = time.Second // after which a batch no longer counts, so that a stuck partition does not stop the others
+	longestTurn     = time.Second // after which a batch no longer counts, so that a stuck partition only delays the others
 )
 
 // turns limits the bytes of the large batches that a node has under way, for all partitions together. Every replica copies
@@ -21,15 +24,24 @@ type turns struct{ units *semaphore.Weighted }
 
 func newTurns() turns { return turns{semaphore.NewWeighted(turnUnits)} }
 
-// take waits until a batch fits under a memory limit, where 0 is none. The caller calls end after its attempt.
-func (t turns) take(ctx context.Context, batchBytes int, memoryLimit int64) (end func(), err error) {
-	if batchBytes < largeBatchBytes || memoryLimit == 0 {
+// turnBytes returns the room for large batches, or 0 if the node has no memory limit.
+func (b *Broker) turnBytes() int64 {
+	limit := MemoryOf(b).Recent().Limit()
+	if b.budget.Economizes() {
+		return limit / frugalTurnsPart
+	}
+	return limit / turnsPart
+}
+
+// take waits until a batch fits into so many bytes, where 0 is any number. The caller calls end after its attempt.
+func (t turns) take(ctx context.Context, batchBytes int, room int64) (end func(), err error) {
+	if batchBytes < largeBatchBytes || room == 0 {
 		return func() {}, nil
 	}
-	units := min(turnUnits, int64(batchBytes)*turnsPart*turnUnits/memoryLimit)
+	units := min(turnUnits, int64(batchBytes)*turnUnits/room)
 	err = t.units.Acquire(ctx, units)
 	if err != nil {
-		return nil, err
+		return nil, protocol.Overloaded.Errorf("too many large events are under way, so nothing was stored; retry with backoff")
 	}
 	release := sync.OnceFunc(func() { t.units.Release(units) })
 	timer := time.AfterFunc(longestTurn, release)

@@ -100,8 +100,8 @@ func (p *groupTransport) awaitInbox() {
 	}
 }
 
-// backlog returns the bytes that wait for the disk, and for the node's followers if this one is among them. Proposals do
-// not count, since they may wait for the peer that the backlog delays.
+// backlog returns the bytes that wait for the disk, and for the node's followers if this one is among them. Proposals
+// that the log does not have yet do not count, since they may wait for the peer that the backlog delays.
 func (g *Group) backlog() int64 {
 	s := g.store
 	queued, _ := s.wal.Size()

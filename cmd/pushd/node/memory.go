@@ -141,12 +141,16 @@ func (n *Node) clientRoom() (bytes int64, tight bool) {
 	if !n.started.Load() {
 		a.Loading += max(0, n.memory.startBytes-a.Firm)
 	}
-	return a.ClientRoom(), awaitsCollector(a)
+	return a.ClientRoom(), awaitsCollector(a, int64(n.cfg.Limits.ClientMemoryBytes))
 }
 
 // awaitsCollector reports whether large requests are rejected while the runtime holds more than its limit. If the
-// state alone keeps it there, that would never end. A node with a raised ceiling has more memory, until it economizes.
-func awaitsCollector(a ceiling.Account) bool {
-	hasMore := a.Limit() > a.Runtime && !a.Decide().Has(ceiling.Economize)
-	return !hasMore && a.Total()+idleNodeBytes < a.Runtime
+// state alone keeps it there, that would never end. An operator who raises the ceiling or the clients' budget vouches for
+// more memory, until the node economizes.
+func awaitsCollector(a ceiling.Account, clientBudget int64) bool {
+	hasMore := a.Limit() > a.Runtime || clientBudget > a.Runtime/2
+	if hasMore && !a.Decide().Has(ceiling.Economize) {
+		return false
+	}
+	return a.Total()+idleNodeBytes < a.Runtime
 }

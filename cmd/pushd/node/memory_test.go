@@ -210,18 +210,20 @@ func TestAHeapIsCrowdedOnlyAfterTenSeconds(t *testing.T) {
 
 func TestLargeRequestsAwaitTheCollectorOnlyIfItCanReachTheLimit(t *testing.T) {
 	for name, c := range map[string]struct {
-		stateMiB, goMiB, settingMiB int64
-		want                        bool
+		stateMiB, goMiB, settingMiB, clientMiB int64
+		want                                   bool
 	}{
-		"a full node of 256 MiB":      {137, 217, 0, true},
-		"a full node of 128 MiB":      {67, 108, 0, true},
-		"a node with room":            {50, 217, 0, true},
-		"a raised ceiling with room":  {50, 217, 512, false},
-		"a limit below an idle node":  {13, 32, 0, false},
-		"a ceiling beyond that limit": {500, 217, 512, false},
+		"a full node of 256 MiB":      {137, 217, 0, 0, true},
+		"a full node of 128 MiB":      {67, 108, 0, 0, true},
+		"a node with room":            {50, 217, 0, 0, true},
+		"a raised ceiling with room":  {50, 217, 512, 0, false},
+		"a raised budget for clients": {0, 217, 0, 2048, false},
+		"a lowered one":               {0, 217, 0, 64, true},
+		"a limit below an idle node":  {13, 32, 0, 0, false},
+		"a ceiling beyond that limit": {500, 217, 512, 0, false},
 	} {
 		a := ceiling.Account{State: ceiling.State{Firm: c.stateMiB << 20}, Limits: ceiling.Limits{Runtime: c.goMiB << 20, Setting: c.settingMiB << 20}}
-		if got := awaitsCollector(a); got != c.want {
+		if got := awaitsCollector(a, c.clientMiB<<20); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
@@ -248,5 +250,20 @@ func TestReadersFollowTheSmallestFollowerWithoutPublishes(t *testing.T) {
 		s.Crash(2)
 		s.Start(2)
 		s.within(time.Minute, "no limit", func() bool { return !isLimited() })
+	})
+}
+
+func TestALargeEventWithoutAQuorumIsNotToldOfLoad(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		s.limitMemory(map[int]string{0: "64MiB"})
+		s.found()
+		mustSucceed(t, s.publishAt(0, "a", "1"))
+		s.Crash(1)
+		s.Crash(2)
+		time.Sleep(time.Minute)
+		large := func(int) protocol.Event { return protocol.Event{Topic: "a", Data: make([]byte, 40<<10)} }
+		for range 5 {
+			s.wantRefusal(s.publishNumbered(0, 0, 1, large), protocol.NoLeader, "nothing was stored")
+		}
 	})
 }

@@ -27,7 +27,11 @@ func readHeapUse() heapUse {
 
 func (h heapUse) isCrowded() bool { return h.live > h.limit-min(collectorBytes, h.limit/4) }
 
-func (h heapUse) isBeyondLimit() bool { return h.held > h.limit+h.limit/100 }
+// isBeyondLimit reports whether the runtime holds more than its limit, in a process that the kernel may kill for it. One
+// whose live heap is a sixth above the limit has more memory than that says.
+func (h heapUse) isBeyondLimit() bool {
+	return h.held > h.limit+h.limit/100 && h.live < h.limit+h.limit/6
+}
 
 // Receive counts n more bytes of a request body from the network, which then has a size, until [Memory.EndBody]. It returns
 // an error for a large body beside too many others on a crowded heap, since every replica copies an accepted body

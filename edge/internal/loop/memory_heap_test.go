@@ -31,3 +31,15 @@ func TestACrowdedHeapTakesOnlyAFewLargeBodiesAtOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestAHeapFarAboveItsLimitIsNotBeyondIt(t *testing.T) {
+	for h, want := range map[heapUse]bool{
+		{limit: 200, held: 200, live: 150}: false,
+		{limit: 200, held: 220, live: 190}: true,
+		{limit: 200, held: 400, live: 310}: false,
+	} {
+		if got := h.isBeyondLimit(); got != want {
+			t.Errorf("%+v: got %v, want %v", h, got, want)
+		}
+	}
+}
