@@ -57,6 +57,10 @@ func TestAHealthyWebhookKeepsItsRateBesideAThousandFailingOnes(t *testing.T) {
 		if open := c.engine.Stats().Pending; open > budget || !c.warnsOfMemory() {
 			t.Errorf("got %d open events and the warnings %q, want at most %d and a warning", open, c.engine.BacklogWarnings(), budget)
 		}
+
+		c.engine.Probe().SetMemoryLimit(16 << 20) // the node has filled, and the failing ones keep more than the budget
+		c.publishMany("a", 1000)
+		c.awaitRequests("a.example", 3000, alone*11/10)
 	})
 }
 

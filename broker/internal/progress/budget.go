@@ -68,13 +68,17 @@ func (r *Reader) Leave() {
 // Allowance returns how many events the budget lets the reader keep open now.
 func (r *Reader) Allowance() int {
 	b := r.budget
-	switch {
-	case !b.Scarce():
+	if !b.Scarce() {
 		return math.MaxInt32
-	case r.Owner.Settings().Working:
-		return max(b.share(), len(r.Open)+b.quarters(workingQuarters)-b.open)
 	}
-	return b.share()
+	s, most := r.Owner.Settings(), b.share()
+	if !s.Working {
+		return most
+	}
+	if !r.Leasing { // a webhook's read-ahead takes far less than its connections
+		most = max(most, s.ReadAhead)
+	}
+	return max(most, len(r.Open)+b.quarters(workingQuarters)-b.open)
 }
 
 // maySearch reports whether the reader may open events beyond its read-ahead, in search of one that its endpoint accepts.
