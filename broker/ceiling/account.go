@@ -79,10 +79,11 @@ func (s State) Needed() int64 { return s.Firm + maxSpareBytes*5/4 + max(s.Larges
 func (a Account) ClientRoom() int64 { return a.Limit() - a.peak() - a.spare()*5/4 }
 
 // ReaderMemory returns the memory of which the open events of webhooks and consumers may take their part. That is the
-// limit, down to an eighth of it as the state nears the ceiling, or [math.MaxInt64] without a ceiling.
+// limit, down to an eighth of it as the state grows, or [math.MaxInt64] without a ceiling.
 func (a Account) ReaderMemory() int64 {
 	if a.Ceiling() == 0 {
 		return math.MaxInt64
 	}
-	return min(a.Limit(), a.Limit()/8+2*max(0, a.Ceiling()-a.peak()))
+	room := a.Limit() - 2*a.spare() - a.peak() - a.Promised
+	return min(a.Limit(), max(a.Limit()/8, 2*room))
 }

@@ -72,11 +72,16 @@ func TestTheCeilingLeavesRoomForTheIDsOfManyReplicas(t *testing.T) {
 	}
 }
 
-func TestReadersGiveWayAsTheStateNearsTheCeiling(t *testing.T) {
+func TestReadersGiveWayToTheStateButNotToALoweredCeiling(t *testing.T) {
 	for firmMiB, wantMiB := range map[int64]int64{0: 217, 50: 117, 96: 27, 140: 27} {
 		if got := nodeOf(256, 3, firmMiB*mib, 0).ReaderMemory() / mib; got != wantMiB {
 			t.Errorf("%d MiB firm: got %d MiB for readers, want %d", firmMiB, got, wantMiB)
 		}
+	}
+	a := nodeOf(4096, 3, 256*mib, 0)
+	a.Setting = 256 * mib
+	if got := a.ReaderMemory(); got != a.Runtime {
+		t.Errorf("at a lowered ceiling: got %d bytes for readers, want %d", got, a.Runtime)
 	}
 }
 

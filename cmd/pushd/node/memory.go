@@ -148,7 +148,7 @@ func (n *Node) clientRoom() (bytes int64, tight bool) {
 // state alone keeps it there, that would never end. An operator who raises the ceiling or the clients' budget vouches for
 // more memory, until the node economizes.
 func awaitsCollector(a ceiling.Account, clientBudget int64) bool {
-	hasMore := a.Limit() > a.Runtime || clientBudget > a.Runtime/2
+	hasMore := a.Limit() > a.Runtime || clientBudget > a.Runtime
 	if hasMore && !a.Decide().Has(ceiling.Economize) {
 		return false
 	}

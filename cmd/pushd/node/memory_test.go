@@ -218,7 +218,7 @@ func TestLargeRequestsAwaitTheCollectorOnlyIfItCanReachTheLimit(t *testing.T) {
 		"a node with room":            {50, 217, 0, 0, true},
 		"a raised ceiling with room":  {50, 217, 512, 0, false},
 		"a raised budget for clients": {0, 217, 0, 2048, false},
-		"a lowered one":               {0, 217, 0, 64, true},
+		"a budget within the limit":   {0, 217, 0, 128, true},
 		"a limit below an idle node":  {13, 32, 0, 0, false},
 		"a ceiling beyond that limit": {500, 217, 512, 0, false},
 	} {

@@ -87,7 +87,7 @@ func nodeSettings() []setting {
 		{"found-after", groupCluster, "`TIME` a node with an empty data directory waits for an existing cluster before it bootstraps one", "3s", false, func(c *Node) any { return &c.FoundAfter }},
 
 		{"min-free-mib", groupStorage, "reject new events when the data disk has less than `N` MiB free, and limit backlogs below three times that; also accepts a size such as 2GiB", "a tenth of the disk, at most 2048", false, func(c *Node) any { return &c.MinFreeMiB }},
-		{"memory-ceiling", groupStorage, "refuse new topics and scheduled events once the state of the node's replicas takes this `SIZE` of memory, such as 2GiB; off disables the ceiling", "a third to nine tenths of GOMEMLIMIT", false, func(c *Node) any { return &c.MemoryCeiling }},
+		{"memory-ceiling", groupStorage, "refuse new topics and scheduled events once the state of the node's replicas takes this `SIZE` of memory, such as 2GiB; off disables the ceiling", "usually a third to nine tenths of GOMEMLIMIT", false, func(c *Node) any { return &c.MemoryCeiling }},
 		{"commit-interval", groupStorage, "commit publishes together every `TIME`, such as 4ms, or when a batch is full; saves CPU and disk syncs, and adds latency. At most 100ms; 0 commits immediately", "0s", false, func(c *Node) any { return &c.CommitInterval }},
 		{"transfer-mib", groupStorage, "send at most `N` MiB per second to replicas that are catching up, and rewrite half as much after a split", "64", false, func(c *Node) any { return &c.TransferMiB }},
 	}

@@ -31,11 +31,15 @@ func (n *Controller) followMemory(id string, account ceiling.Account) peerMemory
 // that node. Replicas grow alike, and one that lags or is loading will come to hold what this node holds.
 func (m peerMemory) estimate(followed, shared ceiling.State) ceiling.Account {
 	a := m.account
-	a.Firm = max(shared.Firm, a.Firm+followed.Firm-m.before.Firm)
+	own := a.Firm + followed.Firm - m.before.Firm
+	a.Firm = max(shared.Firm, own)
 	a.Largest = max(shared.Largest, a.Largest+followed.Largest-m.before.Largest)
 	a.Elastic = max(0, a.Elastic+followed.Elastic-m.before.Elastic)
 	a.IDs = max(0, a.IDs+followed.IDs-m.before.IDs)
 	a.Promised = max(0, a.Promised+followed.Promised-m.before.Promised)
+	if own < shared.Firm { // the ids that it lacks are in Firm already
+		a.Promised = min(a.Promised, shared.Promised)
+	}
 	return a
 }
 

@@ -13,20 +13,21 @@ import (
 // childBytes is what a replica gains at most in a split: a child copies its parent's ids and tombstones.
 const childBytes = 8 << 20
 
-// firmBytes returns the firm state of a partition, by the replica that has most.
-func (l layout) firmBytes(partition uint16) (bytes int64) {
+// firmState returns the firm state of a partition, by the replica that has most.
+func (l layout) firmState(partition uint16) (s ceiling.State) {
 	for _, r := range l.reports {
-		bytes = max(bytes, l.replica(r.Node, partition).Memory)
+		if g := l.replica(r.Node, partition); g.Memory > s.Firm {
+			s = ceiling.State{Firm: g.Memory, Largest: g.Memory, Promised: g.Promised}
+		}
 	}
-	return bytes
+	return s
 }
 
 // stateOn returns the firm state that a node has once it holds its replicas of some partitions.
 func (l layout) stateOn(id string, parts []placement.PartitionView) (s ceiling.State) {
 	for _, part := range parts {
 		if slices.Contains(part.Replicas, id) {
-			bytes := l.firmBytes(part.ID)
-			s = s.Add(ceiling.State{Firm: bytes, Largest: bytes})
+			s = s.Add(l.firmState(part.ID))
 		}
 	}
 	return s
@@ -129,7 +130,9 @@ func (l layout) checkMemoryForSplit(count int) error {
 		s := l.stateOn(n.ID, l.parts)
 		for _, part := range l.parts {
 			if slices.Contains(part.Replicas, n.ID) {
-				s.Firm += children * min(childBytes, l.firmBytes(part.ID))
+				parent := l.firmState(part.ID)
+				s.Firm += children * min(childBytes-parent.Promised, parent.Firm)
+				s.Promised += children * parent.Promised
 			}
 		}
 		if why := l.memoryShortage(n.ID, s); why != "" {
