@@ -160,16 +160,20 @@ func (s *Segment) Release(record Span) {
 	s.LiveBytes -= record.Size()
 }
 
-// Flush writes what Append collected.
+// Flush writes what Append collected. A full segment then frees its buffer.
 func (s *Segment) Flush() error {
-	if len(s.Unwritten) == 0 {
-		return nil
+	if len(s.Unwritten) > 0 {
+		from := s.Size - int64(len(s.Unwritten))
+		_, err := s.File.WriteAt(s.Unwritten, from)
+		if err != nil {
+			return fmt.Errorf("append to %s: %w", s.Path, err)
+		}
+		startWriteback(s.File, from, s.Size)
+		s.Unwritten = s.Unwritten[:0]
 	}
-	if _, err := s.File.WriteAt(s.Unwritten, s.Size-int64(len(s.Unwritten))); err != nil {
-		return fmt.Errorf("append to %s: %w", s.Path, err)
+	if s.Unwritten != nil && s.Full() {
+		s.Unwritten = nil
 	}
-	startWriteback(s.File, s.Size-int64(len(s.Unwritten)), s.Size)
-	s.Unwritten = s.Unwritten[:0]
 	return nil
 }
 
