@@ -3,7 +3,7 @@ package loop
 import "runtime/metrics"
 
 const (
-	collectorBytes = 56 << 20 // of Go's limit, but at most a quarter, without which the heap is crowded
+	collectorBytes = 56 << 20 // of Go's limit, but from an eighth to a quarter of it, without which the heap is crowded
 	crowdedShare   = 16       // of the budget, above which other bodies exclude a large one from a crowded heap
 )
 
@@ -25,7 +25,9 @@ func readHeapUse() heapUse {
 	return heapUse{limit: samples[0].Value.Uint64(), held: samples[1].Value.Uint64() - samples[2].Value.Uint64(), live: samples[3].Value.Uint64()}
 }
 
-func (h heapUse) isCrowded() bool { return h.live > h.limit-min(collectorBytes, h.limit/4) }
+func (h heapUse) isCrowded() bool {
+	return h.live > h.limit-max(h.limit/8, min(collectorBytes, h.limit/4))
+}
 
 // isBeyondLimit reports whether the runtime holds more than its limit, in a process that the kernel may kill for it. One
 // whose live heap is a sixth above the limit has more memory than that says.

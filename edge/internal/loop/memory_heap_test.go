@@ -18,6 +18,7 @@ func TestACrowdedHeapTakesOnlyAFewLargeBodiesAtOnce(t *testing.T) {
 		{name: "a small one in a burst", heap: crowded, size: Allowance, others: 4 * mib},
 		{name: "in a burst on a roomy heap", heap: roomy, size: mib, others: 20 * mib},
 		{name: "in a burst on a large node", heap: heapUse{limit: 870 * mib, live: 760 * mib}, size: mib, others: 20 * mib},
+		{name: "the same with little room", heap: heapUse{limit: 870 * mib, live: 780 * mib}, size: mib, others: 20 * mib, want: true},
 	} {
 		var m Memory
 		m.limit.Store(27 * mib)
