@@ -80,7 +80,11 @@ func (n *Controller) askFitness(ctx context.Context, ids []string) map[string]re
 			peer, _ := n.gossip.Node(result.Node)
 			r = report{StalledFor: n.stalls.of(result.Node).For, Throttled: n.throttled.has(peer)}
 		}
-		known[result.Node] = reading{fitness: r.fitness(), late: err != nil}
+		theirs := reading{fitness: r.fitness(), late: err != nil}
+		if r.Stopping {
+			theirs.fitness = departing
+		}
+		known[result.Node] = theirs
 	}
 	return known
 }
