@@ -15,11 +15,10 @@ import (
 
 func TestARecoveryDropsADamagedLogWithoutAFlagOnlyIfASurvivorHasThePartition(t *testing.T) {
 	withTwoPartitions(t, func(c *sweptCluster, topics [2]string) {
-		c.publishRounds(1, topics[0])
-		c.runFor(5 * time.Second)
+		event := c.publishInOwnFrame(topics[0])
 		c.stopAll()
 		dir := c.dataOf(1)
-		flipText(t, filepath.Join(dir, "wal/*.wal"), "event-201.")
+		flipText(t, filepath.Join(dir, "wal/*.wal"), event)
 		damaged, err := recovery.Inspect(dir)
 		mustSucceed(t, err)
 		sound, err := recovery.Inspect(c.dataOf(0))

@@ -46,6 +46,27 @@ func (c *sweptCluster) wantProblem(asked int, texts ...string) {
 	})
 }
 
+// publishInOwnFrame stores an event in a frame that holds no other group's records, and returns a text of it. The first
+// frame of a segment holds the state of every group.
+func (c *sweptCluster) publishInOwnFrame(topic string) (text string) {
+	c.Helper()
+	segments := func() (paths []string) {
+		for _, i := range c.up() {
+			found, _ := filepath.Glob(filepath.Join(c.dataOf(i), "wal/*.wal")) // the pattern is valid
+			paths = append(paths, found...)
+		}
+		return paths
+	}
+	for {
+		before := segments()
+		c.publishRounds(1, topic)
+		c.runFor(5 * time.Second)
+		if slices.Equal(before, segments()) {
+			return fmt.Sprintf("event-%d.", c.serial)
+		}
+	}
+}
+
 // flipText changes a text in each file that has it, and does the reverse when it is called again with the result.
 func flipText(t *testing.T, pattern, text string) (flipped string) {
 	flipped = strings.ToUpper(text)
@@ -68,20 +89,19 @@ func flipText(t *testing.T, pattern, text string) (flipped string) {
 }
 
 func TestOnlyThePartitionThatIsDamagedEverywhereWaits(t *testing.T) {
-	for name, damage := range map[string]func(c *sweptCluster, i int) (undo func()){
-		"a segment": func(c *sweptCluster, i int) func() { return moveAway(c.T, c.firstSegment(i)) },
-		"a frame of the log": func(c *sweptCluster, i int) func() {
+	for name, damage := range map[string]func(c *sweptCluster, i int, event string) (undo func()){
+		"a segment": func(c *sweptCluster, i int, _ string) func() { return moveAway(c.T, c.firstSegment(i)) },
+		"a frame of the log": func(c *sweptCluster, i int, event string) func() {
 			log := filepath.Join(c.dataOf(i), "wal/*.wal")
-			flipped := flipText(c.T, log, "event-201.")
+			flipped := flipText(c.T, log, event)
 			return func() { flipText(c.T, log, flipped) }
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTwoPartitions(t, func(c *sweptCluster, topics [2]string) {
-				c.publishRounds(1, topics[0])
-				c.runFor(5 * time.Second)
+				event := c.publishInOwnFrame(topics[0])
 				c.stopAll()
-				undos := []func(){damage(c, 0), damage(c, 1), damage(c, 2)}
+				undos := []func(){damage(c, 0, event), damage(c, 1, event), damage(c, 2, event)}
 				c.publishRounds(100, topics[1]) // the log moves on by several segments
 				c.wantProblem(0, c.name(1)+" keeps its damaged files", "lead partition 0:", c.dataOf(1))
 				c.stopAll()

@@ -59,10 +59,9 @@ func TestTheLogShrinksAgainWhenTheWaitEnds(t *testing.T) {
 			paths, _ := filepath.Glob(filepath.Join(c.dataOf(0), "wal/*.wal")) // the pattern is valid
 			return len(paths)
 		}
-		c.publishRounds(1, topics[0])
-		c.runFor(5 * time.Second)
+		event := c.publishInOwnFrame(topics[0])
 		c.stopAll()
-		flipText(t, filepath.Join(c.dataOf(0), "wal/*.wal"), "event-201.")
+		flipText(t, filepath.Join(c.dataOf(0), "wal/*.wal"), event)
 		c.machines[2].state = machineLeaving // so that partition 0 has no leader
 		c.publishRounds(500, topics[1])
 		waiting := segments()
