@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -82,6 +83,8 @@ type thinCluster struct {
 	pool  *thinPool
 	nodes []*harness.Process
 	acked []string // the beginning of each payload
+
+	failedFiles []string // for which a node has exited
 }
 
 func newThinCluster(t *testing.T, nodes int) *thinCluster {
@@ -114,8 +117,11 @@ func (c *thinCluster) publish(events, bytes int) bool {
 	return true
 }
 
-// restartFailed starts the nodes that have exited for their disk.
-func (c *thinCluster) restartFailed() (restarted int) {
+var failedFile = regexp.MustCompile(`cannot continue.*? (/[^\s:]+): `)
+
+// restartFailed starts the nodes that have exited for their disk. The kernel reports a file's failed write at its next
+// sync, also to a later process, so a node can exit once for each file.
+func (c *thinCluster) restartFailed() {
 	for _, p := range c.nodes {
 		if !p.HasEnded() {
 			continue
@@ -123,10 +129,13 @@ func (c *thinCluster) restartFailed() (restarted int) {
 		if code := p.Cmd.ProcessState.ExitCode(); code != 8 {
 			c.t.Fatalf("%s: got exit code %d, want 8", p.Name, code)
 		}
+		file := failedFile.FindStringSubmatch(p.Stderr.String())
+		if file == nil || slices.Contains(c.failedFiles, file[1]) {
+			c.t.Fatalf("%s: got an exit for %q, want one for a file that is not among %q", p.Name, file, c.failedFiles)
+		}
+		c.failedFiles = append(c.failedFiles, file[1])
 		p.Start()
-		restarted++
 	}
-	return restarted
 }
 
 func (c *thinCluster) wantEveryEventAfterAReboot() {
@@ -181,12 +190,12 @@ func TestAPoolThatIsFullForAMomentCostsNoEvent(t *testing.T) {
 	c.publish(3*perMiB, eventBytes)
 	time.Sleep(time.Second) // the kernel tries to write the segments
 	extend()
-	restarted, until := 0, len(c.acked)+70*perMiB
-	for !c.publish(until-len(c.acked), eventBytes) && restarted <= len(c.nodes) {
-		restarted += c.restartFailed()
+	until := len(c.acked) + 70*perMiB
+	for !c.publish(until-len(c.acked), eventBytes) {
+		c.restartFailed()
 	}
 	c.wantEveryEventAfterAReboot()
-	if restarted == 0 || restarted > len(c.nodes) {
-		t.Errorf("got %d restarts, want one of each node whose sync has failed", restarted)
+	if len(c.failedFiles) == 0 {
+		t.Error("no node has noticed the full pool")
 	}
 }
