@@ -12,9 +12,9 @@ const (
 	smallInboxBytes = 12 << 20
 )
 
-func newClusterWithSmallFollower(t *testing.T) *cluster {
+func newClusterWithSmallFollower(t *testing.T, frugalLeaders bool) *cluster {
 	return newCluster(t, 3, func(o *Options) {
-		o.SegmentBytes, o.SnapshotBytes = 16<<20, 1<<30
+		o.Frugal, o.SegmentBytes, o.SnapshotBytes = frugalLeaders, 16<<20, 1<<30
 		if o.NodeID == smallFollower {
 			o.Frugal, o.InboxBytes = true, smallInboxBytes
 		}
@@ -49,36 +49,49 @@ func proposeLargeBurst(t *testing.T, leads ...*Group) {
 	wg.Wait()
 }
 
+// peakInbox returns the most bytes that the small follower has queued during bursts of large entries, which it must all apply.
+func peakInbox(t *testing.T, c *cluster, groups uint16, bursts int) (peak int64) {
+	leads, followers := make([]*Group, groups), make([]*Group, groups)
+	for i := range groups {
+		leads[i], followers[i] = openWithSlowFollower(t, c, 1+i)
+	}
+	time.Sleep(5 * time.Second)
+	for range bursts {
+		proposeLargeBurst(t, leads...)
+	}
+	began := time.Now()
+	for i, slow := range followers {
+		for ; slow.Applied() < leads[i].Applied(); time.Sleep(10 * time.Millisecond) {
+			queued, _ := slow.store.accepted()
+			peak = max(peak, queued)
+			if time.Since(began) > 2*time.Minute {
+				t.Fatalf("the follower has applied %d of %d entries", slow.Applied(), leads[i].Applied())
+			}
+		}
+	}
+	return peak
+}
+
 func TestASmallFollowerQueuesLittleForAllItsGroups(t *testing.T) {
 	if testing.Short() {
 		t.Skip("uses much data")
 	}
-	for groups, bursts := range map[uint16]int{1: 6, 6: 3} {
-		t.Run(fmt.Sprint("groups=", groups), func(t *testing.T) {
+	const twoAppends = 2 * maxAppendEntries << 20 // one from each leader
+	for _, c := range []struct {
+		frugalLeaders bool
+		groups        uint16
+		bursts        int
+		most          int64
+	}{
+		{groups: 1, bursts: 6, most: smallInboxBytes + twoAppends},
+		{groups: 6, bursts: 3, most: smallInboxBytes + twoAppends},
+		{frugalLeaders: true, groups: 1, bursts: 6, most: smallInboxBytes}, // so its connection never waits
+	} {
+		t.Run(fmt.Sprintf("groups=%d,frugal=%t", c.groups, c.frugalLeaders), func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
-				c := newClusterWithSmallFollower(t)
-				leads, followers := make([]*Group, groups), make([]*Group, groups)
-				for i := range groups {
-					leads[i], followers[i] = openWithSlowFollower(t, c, 1+i)
-				}
-				time.Sleep(5 * time.Second)
-				for range bursts {
-					proposeLargeBurst(t, leads...)
-				}
-				var peak int64
-				began := time.Now()
-				for i, slow := range followers {
-					for ; slow.Applied() < leads[i].Applied(); time.Sleep(10 * time.Millisecond) {
-						queued, _ := slow.store.accepted()
-						peak = max(peak, queued)
-						if time.Since(began) > 2*time.Minute {
-							t.Fatalf("the follower has applied %d of %d entries", slow.Applied(), leads[i].Applied())
-						}
-					}
-				}
-				const most = smallInboxBytes + 2*maxAppendEntries<<20 // and an append from each of two leaders
-				if peak == 0 || peak > most {
-					t.Errorf("got up to %d bytes queued, want some, and at most %d", peak, most)
+				peak := peakInbox(t, newClusterWithSmallFollower(t, c.frugalLeaders), c.groups, c.bursts)
+				if peak == 0 || peak > c.most {
+					t.Errorf("got up to %d bytes queued, want some, and at most %d", peak, c.most)
 				}
 			})
 		})
@@ -87,7 +100,7 @@ func TestASmallFollowerQueuesLittleForAllItsGroups(t *testing.T) {
 
 func TestOnlyAGroupWithQueuedEntriesSharesTheFollowersBacklog(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		c := newClusterWithSmallFollower(t)
+		c := newClusterWithSmallFollower(t, false)
 		_, lagging := openWithSlowFollower(t, c, 1)
 		_, current := openWithSlowFollower(t, c, 2)
 		time.Sleep(5 * time.Second)
