@@ -254,7 +254,7 @@ func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
 			}
 			encoded = encodeBatch(q.partition, batch)
 		}
-		results, err := q.broker.propose(ctx, q.partition, &encoded)
+		results, err := q.attempt(ctx, &encoded)
 		endTurn()
 		if err == nil {
 			q.finish(ctx, batch, results, unknown)
@@ -280,6 +280,17 @@ func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
 		last = err
 		Pause(ctx, retryPause)
 	}
+}
+
+// attempt sends a batch once. A large one gets a whole timeout, even if its events are near their deadline: the leader keeps
+// it anyway, and a sender that went on to the next batch would pile them up there.
+func (q *queue) attempt(ctx context.Context, batch *encodedBatch) ([]command.Result, error) {
+	if len(batch.proposals) >= largeBatchBytes {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(q.broker.running, publishTimeout)
+		defer cancel()
+	}
+	return q.broker.propose(ctx, q.partition, batch)
 }
 
 // finish passes on the partition's results, and reroutes the publishes whose topics have moved.
