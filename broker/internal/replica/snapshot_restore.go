@@ -34,7 +34,7 @@ func (p *Replica) Restore(state io.Reader, dir string) error {
 	}
 	if p.Memory().Firm >= smallStateBytes { // it stays until the end, and the ceiling leaves room for one second copy
 		p.budget.restores <- struct{}{}
-		defer func() { <-p.budget.restores }()
+		defer p.budget.endRestore()
 	}
 	p.memory.loading.Store(section.Size()) // about what it takes once decoded
 	defer p.memory.loading.Store(0)
