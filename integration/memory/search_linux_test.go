@@ -19,6 +19,10 @@ import (
 const (
 	mixTime         = 6 * time.Second // for which a mix runs before its operation, and again after it
 	mixesPerCluster = 5               // since filling one takes longer than a mix
+
+	// loadedCatchUp is for how long a mix runs beside an operation. A node catches up only if it copies faster than clients
+	// publish, and a mix takes all the CPU that it gets.
+	loadedCatchUp = harness.SlowWithin
 )
 
 // baseline is the program of an earlier release, or "".
@@ -75,7 +79,7 @@ func TestNoMixOfLoadsKillsANode(t *testing.T) {
 	if mixes == 0 {
 		t.Skip("takes half a minute per mix; make memory runs it")
 	}
-	harness.ReadyWithin, harness.HTTPClient.Timeout = harness.SlowWithin, harness.SlowWithin
+	harness.ReadyWithin, harness.HTTPClient.Timeout = loadedCatchUp+harness.SlowWithin, harness.SlowWithin
 	for i := range (mixes + mixesPerCluster - 1) / mixesPerCluster {
 		seed := number("PUSHD_SEED", 1) + i
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -127,7 +131,12 @@ func (s *site) runMix(r *rand.Rand) {
 	s.Logf("%q with %s", names(mix), op.name)
 	stop := s.start(mix...)
 	s.runFor(mixTime)
+	relief := time.AfterFunc(loadedCatchUp, stop)
 	s.perform(op, r)
+	wasLoaded := relief.Stop()
+	if !wasLoaded {
+		s.Logf("%s ended only after the mix", op.name)
+	}
 	s.runFor(mixTime)
 	stop()
 	for _, l := range mix {
