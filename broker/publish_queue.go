@@ -26,6 +26,7 @@ import (
 type queue struct {
 	broker    *Broker
 	partition uint16
+	unreached atomic.Bool // the last attempt reached no leader
 
 	mu       sync.Mutex // guards what follows
 	waiting  []*pending
@@ -283,14 +284,17 @@ func (q *queue) deliver(ctx context.Context, batch []*pending, unknown error) {
 }
 
 // attempt sends a batch once. A large one gets a whole timeout, even if its events are near their deadline: the leader keeps
-// it anyway, and a sender that went on to the next batch would pile them up there.
+// it anyway, and a sender that went on to the next batch would pile them up there. While no leader is reached, the deadline
+// applies, so that the publishers learn that nothing was stored.
 func (q *queue) attempt(ctx context.Context, batch *encodedBatch) ([]command.Result, error) {
-	if len(batch.proposals) >= largeBatchBytes {
+	if len(batch.proposals) >= largeBatchBytes && !q.unreached.Load() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(q.broker.running, publishTimeout)
 		defer cancel()
 	}
-	return q.broker.propose(ctx, q.partition, batch)
+	results, err := q.broker.propose(ctx, q.partition, batch)
+	q.unreached.Store(hadNoEffect(err))
+	return results, err
 }
 
 // finish passes on the partition's results, and reroutes the publishes whose topics have moved.

@@ -38,18 +38,23 @@ func (p *slowPeers) enqueue() (wait time.Duration) {
 	return wait
 }
 
-func withSlowLeader(t *testing.T, each time.Duration, test func(t *testing.T, edge *Broker, leader *slowPeers)) {
+// withEdge runs a test with an edge node that reaches the only storage node through some peers.
+func withEdge[P Peers](t *testing.T, wrap func(directPeers) P, test func(t *testing.T, edge *Broker, peers P)) {
 	synctest.Test(t, func(t *testing.T) {
 		storage := newFixture(t, 1)
 		current := *storage.catalog.Load()
 		current.Nodes = map[string]catalog.Node{"self": {}, "edge": {}}
 		storage.SetCatalog(&current)
-		leader := &slowPeers{directPeers: directPeers{to: storage.Broker}, each: each}
-		edge := New(Options{Self: "edge", Dir: t.TempDir(), Peers: leader, Protocol: internode.Newest})
+		peers := wrap(directPeers{to: storage.Broker})
+		edge := New(Options{Self: "edge", Dir: t.TempDir(), Peers: peers, Protocol: internode.Newest})
 		defer edge.Close()
 		edge.SetCatalog(&current)
-		test(t, edge, leader)
+		test(t, edge, peers)
 	})
+}
+
+func withSlowLeader(t *testing.T, each time.Duration, test func(t *testing.T, edge *Broker, leader *slowPeers)) {
+	withEdge(t, func(direct directPeers) *slowPeers { return &slowPeers{directPeers: direct, each: each} }, test)
 }
 
 var batchFillingEvent = make([]byte, maxBatchBytes)
@@ -87,6 +92,23 @@ func TestALargeEventIsAnsweredAtItsDeadlineAndHoldsUpNoOtherTopic(t *testing.T) 
 		_, err := edge.Publish(t.Context(), &protocol.Publish{Event: protocol.Event{Topic: "small", Data: []byte("x")}})
 		if err != nil {
 			t.Errorf("a small event beside the unanswered batch: %v", err)
+		}
+	})
+}
+
+func TestALargeEventThatReachesNoLeaderIsKnownNotToBeStored(t *testing.T) {
+	deadHost := func(direct directPeers) *ailingPeers {
+		return &ailingPeers{direct, time.Now().Add(time.Hour), func(ctx context.Context) error {
+			Pause(ctx, 3*time.Second)
+			return ErrUnreachable
+		}}
+	}
+	withEdge(t, deadHost, func(t *testing.T, edge *Broker, _ *ailingPeers) {
+		for range 2 {
+			_, err := edge.Publish(t.Context(), &protocol.Publish{Event: protocol.Event{Topic: "large", Data: batchFillingEvent}})
+			if protocol.CodeOf(err) != protocol.NoLeader {
+				t.Errorf("got %v, want %s", err, protocol.NoLeader)
+			}
 		}
 	})
 }
