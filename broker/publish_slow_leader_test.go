@@ -39,13 +39,13 @@ func (p *slowPeers) enqueue() (wait time.Duration) {
 }
 
 // withEdge runs a test with an edge node that reaches the only storage node through some peers.
-func withEdge[P Peers](t *testing.T, wrap func(directPeers) P, test func(t *testing.T, edge *Broker, peers P)) {
+func withEdge[P Peers](t *testing.T, reach func(storage *Broker) P, test func(t *testing.T, edge *Broker, peers P)) {
 	synctest.Test(t, func(t *testing.T) {
 		storage := newFixture(t, 1)
 		current := *storage.catalog.Load()
 		current.Nodes = map[string]catalog.Node{"self": {}, "edge": {}}
 		storage.SetCatalog(&current)
-		peers := wrap(directPeers{to: storage.Broker})
+		peers := reach(storage.Broker)
 		edge := New(Options{Self: "edge", Dir: t.TempDir(), Peers: peers, Protocol: internode.Newest})
 		defer edge.Close()
 		edge.SetCatalog(&current)
@@ -54,7 +54,7 @@ func withEdge[P Peers](t *testing.T, wrap func(directPeers) P, test func(t *test
 }
 
 func withSlowLeader(t *testing.T, each time.Duration, test func(t *testing.T, edge *Broker, leader *slowPeers)) {
-	withEdge(t, func(direct directPeers) *slowPeers { return &slowPeers{directPeers: direct, each: each} }, test)
+	withEdge(t, func(storage *Broker) *slowPeers { return &slowPeers{directPeers: directPeers{to: storage}, each: each} }, test)
 }
 
 var batchFillingEvent = make([]byte, maxBatchBytes)
@@ -97,8 +97,8 @@ func TestALargeEventIsAnsweredAtItsDeadlineAndHoldsUpNoOtherTopic(t *testing.T) 
 }
 
 func TestALargeEventThatReachesNoLeaderIsKnownNotToBeStored(t *testing.T) {
-	deadHost := func(direct directPeers) *ailingPeers {
-		return &ailingPeers{direct, time.Now().Add(time.Hour), func(ctx context.Context) error {
+	deadHost := func(storage *Broker) *ailingPeers {
+		return &ailingPeers{directPeers{to: storage}, time.Now().Add(time.Hour), func(ctx context.Context) error {
 			Pause(ctx, 3*time.Second)
 			return ErrUnreachable
 		}}
