@@ -17,14 +17,21 @@ func TestReplicasOfOneLogAgree(t *testing.T) {
 		histories = 10
 	}
 	for seed := first; seed < first+numberFromEnv(t, "PUSHD_HISTORIES", histories) && !t.Failed(); seed++ {
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			h := newHistory(t, seed)
-			for range agreementSteps {
-				h.step()
-			}
-			h.compare()
-		})
+		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) { wantAgreement(t, seed) })
 	}
+}
+
+func wantAgreement(t *testing.T, seed uint64) {
+	h := newHistory(t, seed)
+	for range agreementSteps {
+		h.step()
+	}
+	h.compare()
+}
+
+// In this history, an event of b.2 has expired while the follower has yet to enforce a new policy of b.1.
+func TestAPendingPolicyDoesNotStampTheExpiryOfAnotherTopic(t *testing.T) {
+	wantAgreement(t, 1803400207)
 }
 
 func TestEveryReplicatedFieldIsComparedOrExcused(t *testing.T) {

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/segment"
@@ -94,10 +95,15 @@ func (e *enforcement) step(p *Replica, earlier []*enforcement) (done bool) {
 }
 
 func (e *enforcement) apply(p *Replica, t *topics.Topic) {
-	if t.LastPosition <= e.position { // a topic with later events has caught up
+	if t.LastPosition <= e.position && e.covers(t.Name) { // a topic with later events has caught up
 		limits := e.rules.limitsOf(t)
 		p.enforceLimits(t, &limits, e.stamp, e.incoming)
 	}
+}
+
+// covers reports whether a topic has one of the prefixes that are left. A replica that finishes at once sees no other topic.
+func (e *enforcement) covers(name string) bool {
+	return slices.ContainsFunc(e.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // enforceLimits removes the events of a topic that limits do not keep at a stamper's point. p.mu is held for writing.
