@@ -44,6 +44,7 @@ func (h *turnoverHistory) budget() writes {
 		outliving := published * int64(p.lasting+p.longer+jobsPercent) / 100
 		if p.stalled != "" { // a job that is dropped lives on as a dead letter
 			outliving += published * jobsPercent / 100
+			b.stored += published * jobsPercent / 100
 		}
 		b.copied += min(6*outliving, published*2/3)
 	}
