@@ -24,7 +24,7 @@ type enforcement struct {
 	position uint64
 	stamp    stamper
 	incoming bool     // the policies begin to apply at this point; otherwise they have applied before
-	prefixes []string // of the topics that are left
+	prefixes []string // of the topics that are left, as from [prefixesOf]
 	from     string   // the name to continue at in the first prefix
 }
 
@@ -103,7 +103,8 @@ func (e *enforcement) apply(p *Replica, t *topics.Topic) {
 
 // covers reports whether a topic has one of the prefixes that are left. A replica that finishes at once sees no other topic.
 func (e *enforcement) covers(name string) bool {
-	return slices.ContainsFunc(e.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	i, found := slices.BinarySearch(e.prefixes, name)
+	return found || i > 0 && strings.HasPrefix(name, e.prefixes[i-1])
 }
 
 // enforceLimits removes the events of a topic that limits do not keep at a stamper's point. p.mu is held for writing.
