@@ -102,7 +102,8 @@ func TestANodeWhoseDataWasDeletedIsRefilledAfterARestart(t *testing.T) {
 	nodes := harness.StartCluster(t, 3)
 	lost := nodes[2]
 	lost.Store("a", "one")
-	lost.WaitFor("its copy of the event", func() bool { return len(lost.Files("part/p*/*.seg")) > 0 }) // or that write fails first
+	// Otherwise the write of that copy would notice the loss first.
+	lost.WaitFor("its copy of the event", func() bool { return len(lost.Files("part/p*/*.seg")) > 0 })
 	_ = os.RemoveAll(lost.Dir) // fails if the node creates a file meanwhile
 	wantExitForLostData(t, lost)
 	nodes[0].Store("a", "two")
