@@ -84,7 +84,8 @@ type thinCluster struct {
 	nodes []*harness.Process
 	acked []string // the beginning of each payload
 
-	failedFiles []string // for which a node has exited
+	restarted   []*harness.Process
+	failedFiles []string // for which a restarted node has exited
 }
 
 func newThinCluster(t *testing.T, nodes int) *thinCluster {
@@ -119,8 +120,8 @@ func (c *thinCluster) publish(events, bytes int) bool {
 
 var failedFile = regexp.MustCompile(`cannot continue.*? (/[^\s:]+): `)
 
-// restartFailed starts the nodes that have exited for their disk. The kernel reports a file's failed write at its next
-// sync, also to a later process, so a node can exit once for each file.
+// restartFailed starts the nodes that have exited for their disk, once the pool has room. Writes may have failed after a
+// node's first exit. The kernel reports that at the next sync, so the node can exit once more for each file.
 func (c *thinCluster) restartFailed() {
 	for _, p := range c.nodes {
 		if !p.HasEnded() {
@@ -133,7 +134,10 @@ func (c *thinCluster) restartFailed() {
 		if file == nil || slices.Contains(c.failedFiles, file[1]) {
 			c.t.Fatalf("%s: got an exit for %q, want one for a file that is not among %q", p.Name, file, c.failedFiles)
 		}
-		c.failedFiles = append(c.failedFiles, file[1])
+		if slices.Contains(c.restarted, p) {
+			c.failedFiles = append(c.failedFiles, file[1])
+		}
+		c.restarted = append(c.restarted, p)
 		p.Start()
 	}
 }
@@ -195,7 +199,7 @@ func TestAPoolThatIsFullForAMomentCostsNoEvent(t *testing.T) {
 		c.restartFailed()
 	}
 	c.wantEveryEventAfterAReboot()
-	if len(c.failedFiles) == 0 {
+	if len(c.restarted) == 0 {
 		t.Error("no node has noticed the full pool")
 	}
 }
