@@ -28,6 +28,16 @@ func (p *ailingPeers) Call(ctx context.Context, node string, method uint8, req [
 	return p.directPeers.Call(ctx, node, method, req)
 }
 
+// edgeBeside returns an edge node that reaches the only storage node through some peers. The caller closes it.
+func edgeBeside(t *testing.T, storage *Broker, peers Peers) *Broker {
+	current := *storage.catalog.Load()
+	current.Nodes = map[string]catalog.Node{"self": {}, "edge": {}}
+	storage.SetCatalog(&current)
+	edge := New(Options{Self: "edge", Dir: t.TempDir(), Peers: peers, Protocol: internode.Newest})
+	edge.SetCatalog(&current)
+	return edge
+}
+
 // Events that are published a second apart queue behind the first, and then share a batch.
 func TestEveryPublishIsAnsweredAtItsOwnDeadline(t *testing.T) {
 	const outage = 15*time.Second + time.Second/2
@@ -44,13 +54,8 @@ func TestEveryPublishIsAnsweredAtItsOwnDeadline(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				storage := newFixture(t, 1)
-				current := *storage.catalog.Load()
-				current.Nodes = map[string]catalog.Node{"self": {}, "edge": {}}
-				storage.SetCatalog(&current)
-				peers := &ailingPeers{directPeers{to: storage.Broker}, time.Now().Add(outage), c.fail}
-				edge := New(Options{Self: "edge", Dir: t.TempDir(), Peers: peers, Protocol: internode.Newest})
+				edge := edgeBeside(t, storage.Broker, &ailingPeers{directPeers{to: storage.Broker}, time.Now().Add(outage), c.fail})
 				defer edge.Close()
-				edge.SetCatalog(&current)
 
 				errs := make([]error, 10)
 				var publishers sync.WaitGroup

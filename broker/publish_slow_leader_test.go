@@ -8,9 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
-	"github.com/pushd/pushd/protocol/internode"
 )
 
 // slowPeers have a leader that takes some time for each batch, also if its sender no longer waits.
@@ -38,23 +36,14 @@ func (p *slowPeers) enqueue() (wait time.Duration) {
 	return wait
 }
 
-// withEdge runs a test with an edge node that reaches the only storage node through some peers.
-func withEdge[P Peers](t *testing.T, reach func(storage *Broker) P, test func(t *testing.T, edge *Broker, peers P)) {
-	synctest.Test(t, func(t *testing.T) {
-		storage := newFixture(t, 1)
-		current := *storage.catalog.Load()
-		current.Nodes = map[string]catalog.Node{"self": {}, "edge": {}}
-		storage.SetCatalog(&current)
-		peers := reach(storage.Broker)
-		edge := New(Options{Self: "edge", Dir: t.TempDir(), Peers: peers, Protocol: internode.Newest})
-		defer edge.Close()
-		edge.SetCatalog(&current)
-		test(t, edge, peers)
-	})
-}
-
 func withSlowLeader(t *testing.T, each time.Duration, test func(t *testing.T, edge *Broker, leader *slowPeers)) {
-	withEdge(t, func(storage *Broker) *slowPeers { return &slowPeers{directPeers: directPeers{to: storage}, each: each} }, test)
+	synctest.Test(t, func(t *testing.T) {
+		storage := newFixture(t, 1).Broker
+		leader := &slowPeers{directPeers: directPeers{to: storage}, each: each}
+		edge := edgeBeside(t, storage, leader)
+		defer edge.Close()
+		test(t, edge, leader)
+	})
 }
 
 var batchFillingEvent = make([]byte, maxBatchBytes)
@@ -97,13 +86,14 @@ func TestALargeEventIsAnsweredAtItsDeadlineAndHoldsUpNoOtherTopic(t *testing.T) 
 }
 
 func TestALargeEventThatReachesNoLeaderIsKnownNotToBeStored(t *testing.T) {
-	deadHost := func(storage *Broker) *ailingPeers {
-		return &ailingPeers{directPeers{to: storage}, time.Now().Add(time.Hour), func(ctx context.Context) error {
-			Pause(ctx, 3*time.Second)
-			return ErrUnreachable
-		}}
+	dialDeadHost := func(ctx context.Context) error {
+		Pause(ctx, 3*time.Second)
+		return ErrUnreachable
 	}
-	withEdge(t, deadHost, func(t *testing.T, edge *Broker, _ *ailingPeers) {
+	synctest.Test(t, func(t *testing.T) {
+		storage := newFixture(t, 1).Broker
+		edge := edgeBeside(t, storage, &ailingPeers{directPeers{to: storage}, time.Now().Add(time.Hour), dialDeadHost})
+		defer edge.Close()
 		for range 2 {
 			_, err := edge.Publish(t.Context(), &protocol.Publish{Event: protocol.Event{Topic: "large", Data: batchFillingEvent}})
 			if protocol.CodeOf(err) != protocol.NoLeader {
