@@ -20,18 +20,19 @@ type resignFunc func(ctx context.Context, g *raftstore.Group, voters []string) b
 // resign hands a group whose leader departs to the best of some voters, and reports whether one took over. It keeps the
 // group if they all depart too.
 func (n *Controller) resign(ctx context.Context, g *raftstore.Group, voters []string) bool {
-	return n.resignKnowing(ctx, g, voters, n.askFitness(ctx, n.remaining(g, voters)))
+	known := n.askFitness(ctx, n.remaining(g, voters))
+	return n.resignKnowing(ctx, g, func() []string { return voters }, known)
 }
 
-// resignKnowing is resign with readings that several groups can share.
-func (n *Controller) resignKnowing(ctx context.Context, g *raftstore.Group, voters []string, known map[string]reading) bool {
-	if len(n.successors(g, voters, known)) == 0 {
+// resignKnowing is resign with readings that several groups can share, and with voters that may change while deliveries pause.
+func (n *Controller) resignKnowing(ctx context.Context, g *raftstore.Group, voters func() []string, known map[string]reading) bool {
+	if len(n.successors(g, voters(), known)) == 0 {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout)
 	defer cancel()
 	err := n.whilePaused(ctx, g, plannedDrain, func() error {
-		for _, id := range n.successors(g, voters, known) { // a voter may have stopped or fallen behind during the pause
+		for _, id := range n.successors(g, voters(), known) { // a voter may have stopped or fallen behind during the pause
 			tookOver := n.change(ctx, g, "hand over", id, g.TransferLeadership)
 			if tookOver {
 				return nil
@@ -70,7 +71,7 @@ func (n *Controller) askFitness(ctx context.Context, ids []string) map[string]re
 	for _, id := range ids {
 		nodes = append(nodes, cluster.Node{ID: id})
 	}
-	known := map[string]reading{n.dir.NodeID: {fitness: n.briefReport().fitness()}}
+	known := map[string]reading{n.dir.NodeID: {fitness: n.briefReport().fitnessAsSuccessor()}}
 	for _, result := range n.peers.CallEach(ctx, askTimeout, nodes, methodReport, []byte(onlyDisk)) {
 		var r report
 		err := json.Unmarshal(result.Response, &r)
@@ -80,11 +81,7 @@ func (n *Controller) askFitness(ctx context.Context, ids []string) map[string]re
 			peer, _ := n.gossip.Node(result.Node)
 			r = report{StalledFor: n.stalls.of(result.Node).For, Throttled: n.throttled.has(peer)}
 		}
-		theirs := reading{fitness: r.fitness(), late: err != nil}
-		if r.Stopping {
-			theirs.fitness = departing
-		}
-		known[result.Node] = theirs
+		known[result.Node] = reading{fitness: r.fitnessAsSuccessor(), late: err != nil}
 	}
 	return known
 }
