@@ -95,10 +95,15 @@ func (e *enforcement) step(p *Replica, earlier []*enforcement) (done bool) {
 }
 
 func (e *enforcement) apply(p *Replica, t *topics.Topic) {
-	if t.LastPosition <= e.position && e.covers(t.Name) { // a topic with later events has caught up
+	if e.isPendingFor(t) {
 		limits := e.rules.limitsOf(t)
 		p.enforceLimits(t, &limits, e.stamp, e.incoming)
 	}
+}
+
+// isPendingFor reports whether a topic has yet to get the enforcement. One with later events has caught up.
+func (e *enforcement) isPendingFor(t *topics.Topic) bool {
+	return t.LastPosition <= e.position && e.covers(t.Name)
 }
 
 // covers reports whether a topic has one of the prefixes that are left. A replica that finishes at once sees no other topic.

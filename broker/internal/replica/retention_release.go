@@ -73,7 +73,7 @@ func (p *Replica) dropReleases(s *segment.Segment) {
 // skipAhead does most of an enforcement on a large topic, in time that depends only on what the topic keeps. It leaves
 // the last removals to [enforcement.apply], which stamps them and lists them for consumers. It is a step.
 func (e *enforcement) skipAhead(p *Replica, t *topics.Topic) {
-	if t.LastPosition > e.position || !t.Exists() || t.Events() < 2*skipMargin || !e.covers(t.Name) {
+	if !t.Exists() || t.Events() < 2*skipMargin || !e.isPendingFor(t) {
 		return
 	}
 	limits := e.rules.limitsOf(t)
