@@ -239,13 +239,9 @@ func (p *endpoint) close() { _ = p.server.Close() }
 
 // listen runs the endpoint, which refuses one request in fifty.
 func (s *sim) listen() {
-	l, err := s.net.Listen(webhookAt)
-	if err != nil {
-		s.Fatal(err)
-	}
 	chance := newChance(uint64(s.frail), 6)
 	s.endpoint.MostAgain = mostAgain
-	s.endpoint.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.serveWebhooks(func(w http.ResponseWriter, r *http.Request) {
 		offset, err := strconv.ParseUint(r.Header.Get("Pushd-Offset"), 10, 64)
 		if err != nil {
 			s.wrong(fmt.Errorf("a webhook's request has no offset: %v", r.Header))
@@ -256,6 +252,15 @@ func (s *sim) listen() {
 		}
 		s.wrong(s.endpoint.Request(r.Header.Get("Pushd-Topic"), offset))
 	})
+}
+
+// serveWebhooks answers the requests to webhookAt.
+func (s *sim) serveWebhooks(handle http.HandlerFunc) {
+	l, err := s.net.Listen(webhookAt)
+	if err != nil {
+		s.Fatal(err)
+	}
+	s.endpoint.server.Handler = handle
 	go func() { _ = s.endpoint.server.Serve(l) }() // until the history ends
 }
 

@@ -87,7 +87,7 @@ func TestPendingWebhookRetriesFollowTheirTopics(t *testing.T) {
 		s.found()
 		var mu sync.Mutex
 		requests := map[string]int{}
-		s.endpoint.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.serveWebhooks(func(w http.ResponseWriter, r *http.Request) {
 			mu.Lock()
 			defer mu.Unlock()
 			key := r.URL.Path + " " + r.Header.Get("Pushd-Topic") + " " + r.Header.Get("Pushd-Offset")
@@ -97,9 +97,6 @@ func TestPendingWebhookRetriesFollowTheirTopics(t *testing.T) {
 				requests[key]++
 			}
 		})
-		l, err := s.net.Listen(webhookAt)
-		s.wrong(err)
-		go func() { _ = s.endpoint.server.Serve(l) }()
 		for _, ordering := range []string{"ordered", "parallel"} {
 			_, err := s.node(0).webhooks.Create(t.Context(), protocol.WebhookSpec{URL: "http://" + webhookAt + "/" + ordering, Topics: []string{splitPattern}, Ordering: ordering})
 			s.wrong(err)
