@@ -18,7 +18,7 @@ const (
 
 	reconcilePeriod = 500 * time.Millisecond // between passes when nothing calls for one
 	catchUpPeriod   = 20 * time.Millisecond  // the same while replicas of this node catch up
-	transferPeriod  = time.Second            // between two hand-overs of leaders by preference
+	transferPeriod  = time.Second            // between two hand-overs to the same preferred leader
 	yieldWithin     = 2 * time.Second        // a leader with a full disk has handed over, if it can
 	plannedDrain    = ChangeTimeout / 2      // for which a leader waits for its deliveries before it hands over
 	yieldDrain      = 200 * time.Millisecond // for which a leader that cannot serve waits for its deliveries, while requests wait for it
