@@ -47,6 +47,22 @@ func (u *consoleUser) diagnoses() {
 		}
 	}
 	u.warnsOnce()
+	u.showsARemedy()
+}
+
+// showsARemedy expects the overview. It removes the verdict from the node's responses, as an older release would.
+func (u *consoleUser) showsARemedy() {
+	u.t.Helper()
+	u.run(`import("./page.js").then(({ client }) => {
+	const request = client.request;
+	client.request = async function (path, ...rest) {
+		const response = await request.call(this, path, ...rest);
+		return path === "/v1/cluster" ? Response.json({ ...await response.json(), health: undefined }) : response;
+	};
+	return "";
+})`)
+	u.sees("Cluster health is unknown", "Remedy: Run pushctl cluster status.")
+	u.shows(".finding.off code", "pushctl cluster status")
 }
 
 // warnsOnce checks that the overview repeats neither a finding nor a warning that several nodes have.

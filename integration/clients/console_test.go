@@ -6,9 +6,6 @@ import (
 	_ "embed"
 	"fmt"
 	"net/http"
-	"os"
-	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -159,48 +156,4 @@ func (u *consoleUser) wantEverythingUsed() {
 		u.t.Errorf("the browser notes an error: %s", text)
 	}
 	u.presses("Guide", "Publishing")
-}
-
-// failurePath is what a function of the console looks like that runs only if something goes wrong, or after some time.
-var failurePath = regexp.MustCompile(`^(\(err\)|onGap|onError|hidesNotice)`)
-
-// idleFunctions lists the console's functions that have not run: what they do is behind a control that was never shown.
-func (u *consoleUser) idleFunctions() (idle []string) {
-	u.t.Helper()
-	var covered struct {
-		Result []struct {
-			URL       string
-			Functions []struct {
-				FunctionName string
-				Ranges       []struct{ StartOffset, Count int }
-			}
-		}
-	}
-	if err := u.tab.Call("Profiler.takePreciseCoverage", nil, &covered); err != nil {
-		u.t.Fatal(err)
-	}
-	files := 0
-	for _, script := range covered.Result {
-		if !strings.Contains(script.URL, "/console/") || !strings.HasSuffix(script.URL, ".js") {
-			continue
-		}
-		files++
-		name := path.Base(script.URL)
-		text, err := os.ReadFile("../../edge/console/" + name)
-		if err != nil {
-			u.t.Fatal(err)
-		}
-		source := []rune(string(text)) // the browser counts characters
-		for _, f := range script.Functions {
-			first, _, _ := strings.Cut(string(source[f.Ranges[0].StartOffset:]), "\n")
-			if f.Ranges[0].Count == 0 && !failurePath.MatchString(f.FunctionName+first) {
-				line := 1 + strings.Count(string(source[:f.Ranges[0].StartOffset]), "\n")
-				idle = append(idle, fmt.Sprintf("%s:%d: %s", name, line, first))
-			}
-		}
-	}
-	if files < 10 {
-		u.t.Errorf("the browser tells of %d of the console's files, want all", files)
-	}
-	return idle
 }

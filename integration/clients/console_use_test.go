@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -35,23 +34,21 @@ func TestTheConsoleDoesWhatItsButtonsSay(t *testing.T) {
 	guarded.sees("The console keeps the token until")
 	guarded.presses("Cancel", "This node requires authentication. Sign in to continue.")
 	guarded.signsIn(admin)
-	guarded.sees("Nodes and partitions are healthy. 4 nodes", "Memory not checked")
-	idle := guarded.usesAll(nodes[3], admin, reader)
+	guarded.sees("Nodes and partitions are healthy. 4 nodes", "Memory not checked", "Warning: idle as leaders")
+	covered := guarded.usesAll(nodes[3], admin, reader)
 	guarded.staysSignedIn()
 
 	open := openConsole(t, b, nodes[0], nodes[2])
 	open.sees("Healthy. 3 nodes", "n3 alive")
 	nodes[1].Kill()
 	open.sees("n2 dead", "The cluster is degraded", "node n2 is down", "2 of 3 replicas up to date")
-	for _, f := range open.usesAll(nodes[1], admin, reader) {
-		if slices.Contains(idle, f) {
-			t.Errorf("the test never runs %s", f)
-		}
+	for _, f := range neverRun(covered, open.usesAll(nodes[1], admin, reader)) {
+		t.Errorf("the test never runs %s", f)
 	}
 }
 
-// usesAll uses every control, and removes a node. It returns the console's functions that have not run.
-func (u *consoleUser) usesAll(victim *harness.Process, admin, reader string) []string {
+// usesAll uses every control, and removes a node. It returns which of the console's functions have run.
+func (u *consoleUser) usesAll(victim *harness.Process, admin, reader string) coverage {
 	u.t.Helper()
 	u.usesHeader(admin)
 	u.usesTopics()
@@ -73,9 +70,9 @@ func (u *consoleUser) usesAll(victim *harness.Process, admin, reader string) []s
 	u.usesCluster(victim.Name)
 	u.usesOverview()
 	u.diagnoses()
-	idle := u.idleFunctions()
+	covered := u.coverage()
 	u.wantEverythingUsed()
-	return idle
+	return covered
 }
 
 func (u *consoleUser) usesHeader(admin string) {
