@@ -301,3 +301,23 @@ func TestAModestLinkEndsTheVerdictAndNoneMakesTheClusterUnhealthy(t *testing.T) 
 		s.within(time.Minute, "the leadership back", func() bool { return s.evenlyLed() && !s.statusSays(1, throttledText) })
 	})
 }
+
+// Until the verdict ends, a second throttled node has no two followers that would lead better. Calls to it fail, because a
+// real link that is full drops packets.
+func TestAVerdictEndsPromptlyAlthoughCallsToAnotherNodeFail(t *testing.T) {
+	for other := 1; other <= 2; other++ {
+		t.Run(fmt.Sprint(other), func(t *testing.T) {
+			onThrottledLinks(t, func(s rentedSite) {
+				recovered := func() bool { return !s.node(0).probe().Report().Throttled }
+				s.throttleUntilNamed(0)
+				time.Sleep(35 * time.Second)
+				if recovered() {
+					s.Fatalf("the verdict on %s has ended, although its link is still throttled", s.name(0))
+				}
+				s.Heal()
+				s.net.Throttle(host(other), 500)
+				s.within(15*time.Second, "the end of the verdict", recovered)
+			})
+		})
+	}
+}

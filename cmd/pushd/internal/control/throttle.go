@@ -146,11 +146,13 @@ func (w *throttleWatch) rests() bool {
 	return until != nil && time.Now().Before(*until)
 }
 
-// retest ends the verdict once the link passes the test that it has failed. It tries one node, since each burst
-// delays other calls.
+// retest ends the verdict once the link passes the test that it has failed. Like that test, it tries two nodes,
+// since one may be throttled itself. Each further burst would delay other calls.
 func (w *throttleWatch) retest(ctx context.Context) {
 	others := slices.DeleteFunc(w.n.livingStorage(), func(node cluster.Node) bool { return node.ID == w.n.dir.NodeID })
-	if len(others) > 0 && !w.n.carries(ctx, others[rand.IntN(len(others))].ID, slowBurst) {
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	carries := func(node cluster.Node) bool { return w.n.carries(ctx, node.ID, slowBurst) }
+	if len(others) > 0 && !slices.ContainsFunc(others[:min(2, len(others))], carries) {
 		return
 	}
 	w.throttled.Store(false)
