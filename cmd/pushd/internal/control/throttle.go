@@ -146,17 +146,26 @@ func (w *throttleWatch) rests() bool {
 	return until != nil && time.Now().Before(*until)
 }
 
-// retest ends the verdict once the link passes the test that it has failed. Like that test, it tries two nodes,
-// since one may be throttled itself. Each further burst would delay other calls.
+// retest ends the verdict once the link passes the test that it has failed.
 func (w *throttleWatch) retest(ctx context.Context) {
 	others := slices.DeleteFunc(w.n.livingStorage(), func(node cluster.Node) bool { return node.ID == w.n.dir.NodeID })
-	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	carries := func(node cluster.Node) bool { return w.n.carries(ctx, node.ID, slowBurst) }
-	if len(others) > 0 && !slices.ContainsFunc(others[:min(2, len(others))], carries) {
+	if len(others) > 0 && !slices.ContainsFunc(retestTargets(others), carries) {
 		return
 	}
 	w.throttled.Store(false)
 	w.n.log.Info("this node's link to the others has recovered")
+}
+
+// retestTargets returns the nodes to which a retest measures the link, in random order. Of two, it returns both: one may be
+// throttled itself, and either completes a quorum. Of more, it returns one: each further try could find a node to which the
+// link was never slow, such as one in the same zone.
+func retestTargets(others []cluster.Node) []cluster.Node {
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	if len(others) > 2 {
+		return others[:1]
+	}
+	return others
 }
 
 // isReplaceable reports whether the other voters of a group that are up could elect a leader without this node.
