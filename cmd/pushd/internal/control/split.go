@@ -77,18 +77,27 @@ func (s *splitter) lead(ctx context.Context, p uint16, r *replica, parent broker
 	s.n.log.Warn("cannot split a partition; retrying", "partition", p, "err", err)
 }
 
+// splitParent is what settle needs of a [broker.Splitter].
+type splitParent interface {
+	Frozen() bool
+	Splits() []catalog.Split
+	Prepare(ctx context.Context) (index uint64, err error)
+}
+
 // settle cancels an attempt that was not committed, or reports a committed one to the catalog. It returns true if
 // there is neither. After an error, the next step repeats it.
-func (s *splitter) settle(ctx context.Context, parent broker.Splitter, current *catalog.Catalog) bool {
+func (s *splitter) settle(ctx context.Context, parent splitParent, current *catalog.Catalog) bool {
+	// The log may end the attempt at any time. Read in this order, a commit is seen as a freeze or as a split.
+	frozen := parent.Frozen()
 	splits := parent.Splits()
 	unreported := slices.IndexFunc(splits, func(split catalog.Split) bool { return int(split.Child) >= len(current.Partitions) })
-	if !parent.Frozen() && unreported < 0 {
+	if !frozen && unreported < 0 {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout)
 	defer cancel()
 	var err error
-	if parent.Frozen() {
+	if frozen {
 		_, err = parent.Prepare(ctx)
 	} else {
 		_, err = s.n.catalog.Change(ctx, splits[unreported])
