@@ -41,12 +41,6 @@ type Table struct {
 	nameBytes   int64        // the lengths of all names
 }
 
-// NewTable returns a table that packs only topics without events, and only in [Table.Pack]. At, Find, Add and All load
-// such a topic, so that the caller can change it. The other methods return a copy of it.
-func NewTable() *Table {
-	return &Table{hash: xxhash.Sum64String, packer: packer{packing: packEmpty}}
-}
-
 // NewPackingTable returns a table for a caller that brackets all changes with [Table.BeginChange] and [Table.EndChange].
 func NewPackingTable(packing Packing) *Table {
 	return &Table{hash: xxhash.Sum64String, packer: packer{packing: packing}, access: reading}

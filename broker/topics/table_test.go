@@ -72,3 +72,5 @@ func TestTopicsStandInTheOrderOfTheirNames(t *testing.T) {
 		}
 	}
 }
+
+func NewTable() *Table { return &Table{hash: xxhash.Sum64String, packer: packer{packing: packEmpty}} }

@@ -36,7 +36,6 @@ type Meters struct {
 	Publish, Sync, Attempt func(took time.Duration)
 
 	provider *sdkmetric.MeterProvider
-	aliases  *prometheus.Registry
 }
 
 // durations are the histograms' upper bounds in seconds.
@@ -55,8 +54,7 @@ func newMeters(who *resource.Resource, process prometheus.Gatherer, readers ...s
 		options = append(options, sdkmetric.WithReader(r))
 	}
 	m.provider = sdkmetric.NewMeterProvider(options...)
-	m.aliases = prometheus.NewRegistry()
-	m.Handler = promhttp.HandlerFor(prometheus.Gatherers{ours, m.aliases, process}, promhttp.HandlerOpts{})
+	m.Handler = promhttp.HandlerFor(prometheus.Gatherers{ours, process}, promhttp.HandlerOpts{})
 	meter := m.provider.Meter(scopeName)
 	for _, h := range []struct {
 		to         *func(took time.Duration)
@@ -72,7 +70,6 @@ func newMeters(who *resource.Resource, process prometheus.Gatherer, readers ...s
 		}
 		*h.to = func(took time.Duration) { histogram.Record(context.Background(), took.Seconds()) }
 	}
-	m.Attempt = withAttemptAlias(m.aliases, m.Attempt)
 	return m, nil
 }
 
@@ -129,9 +126,6 @@ type Cluster struct {
 func (m *Meters) Observe(read func() *Reading) error {
 	if m.provider == nil {
 		return nil
-	}
-	if err := m.aliases.Register(aliasCollector{read}); err != nil {
-		return err
 	}
 	meter := m.provider.Meter(scopeName)
 	observables := make([]metric.Observable, len(instruments))

@@ -6,7 +6,6 @@
 //	sdklog        the SDK's own diagnostics
 //	metrics       how metrics are made, and what they are read from
 //	instruments   the table of all metrics
-//	aliases       deprecated metric names
 package telemetry
 
 import (
