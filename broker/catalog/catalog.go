@@ -14,6 +14,7 @@ type Catalog struct {
 	ClusterID  string            `json:"ClusterID"`           // "" until the cluster is founded
 	CursorKey  []byte            `json:"CursorKey,omitempty"` // secret key that signs cursors
 	Origins    bool              `json:"Origins,omitempty"`   // cursors name the cluster that issued them
+	Protocol   uint8             `json:"Protocol,omitempty"`  // the peer protocol version of the last [Upgrade]
 	Partitions [][]string        `json:"Partitions"`
 	Nodes      map[string]Node   `json:"Nodes"`             // by id
 	Policies   []protocol.Policy `json:"Policies"`          // most specific first
@@ -65,7 +66,7 @@ func (c *Catalog) create(e *CreateCluster) error {
 	if c.ClusterID != "" {
 		return fmt.Errorf("cluster %s already exists", c.ClusterID)
 	}
-	c.ClusterID, c.CursorKey, c.Origins = e.ClusterID, e.CursorKey, e.Origins
+	c.ClusterID, c.CursorKey, c.Origins, c.Protocol = e.ClusterID, e.CursorKey, e.Origins, e.Protocol
 	for range e.Partitions {
 		c.Partitions = append(c.Partitions, []string{e.Node.ID})
 	}

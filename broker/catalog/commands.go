@@ -13,8 +13,9 @@ type Command interface{ Encode() []byte }
 // CreateCluster creates the cluster. Its first node gets every partition.
 type CreateCluster struct {
 	ClusterID  string  `json:"ClusterID"`
-	CursorKey  []byte  `json:"CursorKey"` // random, and never changed: see [Catalog]
-	Origins    bool    `json:"Origins"`   // see [Catalog]; false in clusters that older releases created
+	CursorKey  []byte  `json:"CursorKey"`          // random, and never changed: see [Catalog]
+	Origins    bool    `json:"Origins"`            // see [Catalog]; false in clusters that older releases created
+	Protocol   uint8   `json:"Protocol,omitempty"` // as in [Upgrade]; 0 beside a node of the previous release
 	Partitions int     `json:"Partitions"`
 	Node       PutNode `json:"Node"`
 }
@@ -72,6 +73,7 @@ type entry struct {
 	PutPolicy    *PutPolicy     `json:"put_policy,omitempty"`
 	DeletePolicy *DeletePolicy  `json:"delete_policy,omitempty"`
 	Recover      *Recover       `json:"recover,omitempty"`
+	Upgrade      *Upgrade       `json:"upgrade,omitempty"`
 	BeginSplit   *BeginSplit    `json:"begin_split,omitempty"`
 	Split        *Split         `json:"add_split,omitempty"`
 	EndSplit     *EndSplit      `json:"end_split,omitempty"`
@@ -132,6 +134,8 @@ func (c *Catalog) apply(e entry) error {
 		c.Spread = max(c.Spread, e.EndSplit.Partitions)
 	case e.Revocations != nil:
 		return c.changeRevocations(e.Revocations)
+	case e.Upgrade != nil:
+		c.Protocol = max(c.Protocol, e.Upgrade.Protocol)
 	case e.Recover != nil:
 		return c.recover(*e.Recover)
 	default:

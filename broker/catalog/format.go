@@ -5,39 +5,34 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 )
 
-// formatVersion is the newest version of log entries and snapshots. JSON without a version is version 1. The keys are pinned
-// by struct tags. A new command or field needs a new peer protocol version, because older nodes ignore it or stop.
-const formatVersion = 4
+const (
+	// formatVersion is the newest version of log entries and snapshots. JSON without a version is version 1. The keys are
+	// pinned by struct tags. A new command or field waits for [Catalog.Upgraded], because older nodes stop at it.
+	formatVersion = 5
+	// previousVersion is the newest that the previous release reads.
+	previousVersion = 4
+)
 
-// version returns the version that an entry is written with. Entries of version 1 omit it.
+// version returns the version that an entry is written with, or 0 for none. A leader recognizes a request for proof of
+// its leadership by its bytes, so that command never changes.
 func (e *entry) version() int {
-	if e.PutPolicy != nil && e.PutPolicy.Policy.WhenFull != "" {
-		return 4
+	switch {
+	case e.WithoutWebhook != nil:
+		return 0
+	case e.Upgrade != nil, e.Create != nil && e.Create.Protocol != 0:
+		return formatVersion
 	}
-	if e.PutWebhook != nil && e.PutWebhook.Webhook.isConsumer() {
-		return 3
-	}
-	if e.PutWebhook != nil && e.PutWebhook.Webhook.hasOwner() || e.BeginSplit != nil || e.Split != nil || e.EndSplit != nil || e.Revocations != nil {
-		return 2
-	}
-	return 0
+	return previousVersion
 }
 
-// version returns the oldest version that can hold the catalog.
+// version returns the version that a snapshot is written with.
 func (c *Catalog) version() int {
-	if HasWhenFull(c) {
-		return 4
+	if c.Protocol != 0 {
+		return formatVersion
 	}
-	if consumers, _ := c.SplitWebhooks(); len(consumers) > 0 {
-		return 3
-	}
-	if slices.ContainsFunc(c.Webhooks, (*Webhook).hasOwner) || c.SplitTo > 0 || c.Revocations != nil {
-		return 2
-	}
-	return 1
+	return previousVersion
 }
 
 // ErrNewer means that an entry or snapshot has a version, command or field that this build does not know.

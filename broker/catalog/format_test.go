@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/internode"
 )
 
 const (
@@ -32,14 +33,14 @@ var storedLog = []string{
 }
 
 func TestStoredLogsAndSnapshotsOpenWhole(t *testing.T) {
-	const want = `{"version":1,` + storedFields + "\n"
+	const want = `{"version":4,` + storedFields + "\n"
 	replayed, unversioned, versioned := catalog.NewStateMachine(), catalog.NewStateMachine(), catalog.NewStateMachine()
 	for i, entry := range storedLog {
 		if err := replayed.Apply(uint64(i+1), []byte(entry)); err != nil {
 			t.Fatalf("%s: %v", entry, err)
 		}
 	}
-	if err := errors.Join(unversioned.Restore(strings.NewReader("{"+storedFields), ""), versioned.Restore(strings.NewReader(want), "")); err != nil {
+	if err := errors.Join(unversioned.Restore(strings.NewReader("{"+storedFields), ""), versioned.Restore(strings.NewReader(`{"version":1,`+storedFields), "")); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range []*catalog.StateMachine{replayed, unversioned, versioned} {
@@ -52,7 +53,7 @@ func TestStoredLogsAndSnapshotsOpenWhole(t *testing.T) {
 }
 
 func TestTheCatalogStopsAtDataOfANewerVersion(t *testing.T) {
-	for _, text := range []string{`{"split":{}}`, `{"version":5}`, `{"put_node":{"ID":"1","Rack":"r"}}`, `{"Policies":[{"pattern":"a","hold":true}]}`} {
+	for _, text := range []string{`{"split":{}}`, `{"version":6}`, `{"put_node":{"ID":"1","Rack":"r"}}`, `{"Policies":[{"pattern":"a","hold":true}]}`} {
 		m := catalog.NewStateMachine()
 		applied, _ := m.Apply(1, []byte(text)).(error)
 		later, _ := m.Apply(2, []byte(storedLog[0])).(error)
@@ -75,21 +76,36 @@ func TestAMalformedEntryIsRefusedWithoutStopping(t *testing.T) {
 	}
 }
 
-func TestOnlyAPolicyThatRejectsNeedsVersion4(t *testing.T) {
-	const policy = `{"pattern":"a","when_full":"reject"}`
-	entry := catalog.PutPolicy{Policy: protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullReject}}.Encode()
-	if want := `{"version":4,"put_policy":{"Policy":` + policy + `}}`; string(entry) != want {
-		t.Errorf("got %s, want %s", entry, want)
-	}
+func TestOnlyAnUpgradeNeedsTheNewestVersion(t *testing.T) {
 	m := catalog.NewStateMachine()
 	for i, step := range []struct {
-		entry []byte
-		want  string
-	}{{entry, `{"version":4,`}, {catalog.DeletePolicy{Pattern: "a"}.Encode(), `{"version":1,`}} {
-		m.Apply(uint64(i+1), step.entry)
-		var got strings.Builder
-		if s, err := m.Snapshot(); err != nil || s.Persist(&got) != nil || !strings.HasPrefix(got.String(), step.want) {
-			t.Errorf("after %s: got the snapshot %s (%v), want %s", step.entry, &got, err, step.want)
+		command  catalog.Command
+		version  string
+		upgraded bool
+	}{
+		{catalog.CreateCluster{ClusterID: "c", Partitions: 1, Node: catalog.PutNode{ID: "1"}}, `{"version":4,`, false},
+		{catalog.PutPolicy{Policy: protocol.Policy{Pattern: "a", WhenFull: protocol.WhenFullReject}}, `{"version":4,`, false},
+		{catalog.Upgrade{Protocol: internode.Protocol}, `{"version":5,`, true},
+		{catalog.Upgrade{Protocol: internode.PreviousProtocol}, `{"version":5,`, true},
+	} {
+		entry := step.command.Encode()
+		m.Apply(uint64(i+1), entry)
+		var saved strings.Builder
+		s, err := m.Snapshot()
+		if err != nil || s.Persist(&saved) != nil || !strings.HasPrefix(saved.String(), step.version) || !strings.HasPrefix(string(entry), step.version) {
+			t.Errorf("got the entry %s and the snapshot %s (%v), want both to begin with %s", entry, &saved, err, step.version)
 		}
+		restored := catalog.NewStateMachine()
+		err = restored.Restore(strings.NewReader(saved.String()), "")
+		if got := restored.Current().Upgraded(); err != nil || got != step.upgraded {
+			t.Errorf("after %s: got upgraded %v (%v), want %v", entry, got, err, step.upgraded)
+		}
+	}
+}
+
+func TestARequestForProofHasTheBytesThatThePreviousReleaseRecognizes(t *testing.T) {
+	const want = `{"without_webhook":{"ID":"commit"}}`
+	if got := (catalog.WithoutWebhook{ID: "commit"}).Encode(); string(got) != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -42,7 +42,7 @@ func TestRevocationsMatchAModelAcrossSnapshots(t *testing.T) {
 			r.Until = old.Until
 		}
 		if model[key] = r; now%50 == 0 {
-			m = restoredWithVersion(t, m, 2)
+			m = restoredFromSnapshot(t, m)
 		}
 		got := all(m.Current().Revocations)
 		if len(got) != len(model) || slices.ContainsFunc(got, func(r Revocation) bool { return model[Revocation{ID: r.ID, IsToken: r.IsToken}] != r }) {
@@ -59,11 +59,11 @@ func TestRevocationsMatchAModelAcrossSnapshots(t *testing.T) {
 	}
 }
 
-func restoredWithVersion(t *testing.T, m *StateMachine, version int) *StateMachine {
+func restoredFromSnapshot(t *testing.T, m *StateMachine) *StateMachine {
 	t.Helper()
 	var text bytes.Buffer
-	if err := (&Snapshot{m.Current()}).Persist(&text); err != nil || !strings.HasPrefix(text.String(), fmt.Sprintf(`{"version":%d`, version)) {
-		t.Fatalf("got %s and %v, want version %d", &text, err, version)
+	if err := (&Snapshot{m.Current()}).Persist(&text); err != nil || !strings.HasPrefix(text.String(), fmt.Sprintf(`{"version":%d`, previousVersion)) {
+		t.Fatalf("got %s and %v, want version %d", &text, err, previousVersion)
 	}
 	m = NewStateMachine()
 	if err := m.Restore(&text, ""); err != nil {
@@ -73,7 +73,7 @@ func restoredWithVersion(t *testing.T, m *StateMachine, version int) *StateMachi
 }
 
 func TestAFullSetOfRevocationsAcceptsOnlyUpdatesUntilSomeExpire(t *testing.T) {
-	m := restoredWithVersion(t, NewStateMachine(), 1)
+	m := restoredFromSnapshot(t, NewStateMachine())
 	add := func(now int64, list ...Revocation) protocol.Code {
 		return changeRevocations(m, ChangeRevocations{Now: now, Add: list})
 	}

@@ -52,8 +52,8 @@ func TestSplitCommandsAreValidatedAndSurviveASnapshot(t *testing.T) {
 		}
 	}
 	var text bytes.Buffer
-	if err := (&Snapshot{m.Current()}).Persist(&text); err != nil || !bytes.Contains(text.Bytes(), []byte(`"version":2`)) {
-		t.Fatalf("got %s and %v, want version 2", &text, err)
+	if err := (&Snapshot{m.Current()}).Persist(&text); err != nil || !bytes.Contains(text.Bytes(), []byte(`"version":4`)) {
+		t.Fatalf("got %s and %v, want version 4", &text, err)
 	}
 	m = NewStateMachine()
 	err := m.Restore(&text, "")

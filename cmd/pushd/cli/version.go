@@ -12,7 +12,7 @@ import (
 )
 
 // release is the number of this release. A test keeps the npm package and the release notes equal to it.
-const release = "0.14.0"
+const release = "0.15.0"
 
 func versionCommand() *cli.Command {
 	return &cli.Command{

@@ -28,7 +28,7 @@ func BuildCommit(t *testing.T, commit string) string {
 }
 
 // Releases are the released commits, oldest first. Each has a directory in integration/testdata/releases.
-var Releases = []string{"b280477", "8493560", "4e345d1", "94d3906", "6d734e00", "55aca037", "2086b73d", "1a932ce2", "00f0377c", "fb4b0b85", "36c83552", "b7e7f266", "69a286b7"}
+var Releases = []string{"b280477", "8493560", "4e345d1", "94d3906", "6d734e00", "55aca037", "2086b73d", "1a932ce2", "00f0377c", "fb4b0b85", "36c83552", "b7e7f266", "69a286b7", "b3910314"}
 
 // LastWithoutErasures is the last release that cannot erase an event.
 const LastWithoutErasures = "b7e7f266"

@@ -19,7 +19,7 @@ from ._subscription import Subscription
 from ._tokens import create_token, escape_segment
 from ._webhooks import Delivery, verify_webhook
 
-__version__ = "0.14.0"
+__version__ = "0.15.0"
 
 __all__ = [
     "AsyncClient",
