@@ -41,7 +41,7 @@ func (mirrorLog) IsLeader() bool { return false }
 func (m mirror) catchUp() {
 	synctest.Wait()
 	for id, log := range m.leader.logs {
-		s, _ := SplitterOf(m.Broker, uint16(id))
+		s, _ := m.Broker.Splitter(uint16(id))
 		log.mu.Lock()
 		entries := log.entries
 		log.mu.Unlock()

@@ -141,7 +141,7 @@ func (f *fixture) SetCatalog(c *catalog.Catalog) {
 func (f *fixture) logPolicies() *fixture {
 	f.t.Helper()
 	for id := range f.logs {
-		if err := RetentionOf(f.Broker).beforeProposal(context.Background(), f.batcherOf(uint16(id))); err != nil {
+		if err := f.Broker.Retention().beforeProposal(context.Background(), f.batcherOf(uint16(id))); err != nil {
 			f.t.Fatal(err)
 		}
 	}

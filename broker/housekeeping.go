@@ -6,13 +6,13 @@ import (
 
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/internal/replica"
-	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/broker/internal/space"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // retain applies retention four times a second until the broker closes.
 func (b *Broker) retain() {
-	for Pause(b.running, untilTrim()) {
+	for sleep.For(b.running, untilTrim()) {
 		for _, p := range b.replicas() {
 			noteSpace(p, b.logOf(p.ID()))
 			b.measureBacklogs(p)
@@ -75,7 +75,7 @@ func (b *Broker) logCuts(p *replica.Replica) {
 func (b *Broker) tidy() {
 	b.spawn(b.reclaim)
 	lastMinute := b.options.Now()
-	for Pause(b.running, untilTrim()) {
+	for sleep.For(b.running, untilTrim()) {
 		now := b.options.Now()
 		minutely := now.Sub(lastMinute) >= time.Minute
 		if minutely {
@@ -110,6 +110,3 @@ func (b *Broker) proposeOptional(id uint16, entry []byte) bool {
 	_, err := b.proposeHere(ctx, id, entry)
 	return err == nil
 }
-
-// Pause waits. It returns false if ctx has ended.
-func Pause(ctx context.Context, d time.Duration) bool { return sleep.For(ctx, d) }

@@ -28,7 +28,7 @@ func (b *batcher) prepare(ctx context.Context) error {
 	if _, frozen := b.partition.Freeze(); frozen {
 		return errFrozen
 	}
-	return b.awaitHandOver(ctx, RetentionOf(b.broker).beforeProposal(ctx, b))
+	return b.awaitHandOver(ctx, b.broker.Retention().beforeProposal(ctx, b))
 }
 
 // replicate proposes an entry after [batcher.prepare], and returns Apply's result.

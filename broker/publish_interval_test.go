@@ -136,7 +136,7 @@ func TestNoPublishWaitsForTheCommitIntervalAtAFreezeOrAStop(t *testing.T) {
 			f.Submit(t.Context(), []protocol.Publish{{Event: protocol.Event{Topic: "a"}}}, func([]Result) { responses <- struct{}{} })
 		}
 		submit()
-		s, _ := SplitterOf(f.Broker, 0)
+		s, _ := f.Broker.Splitter(0)
 		if _, err := s.Freeze(t.Context(), f.catalog.Load().Routing()); err != nil {
 			t.Fatal(err)
 		}

@@ -22,7 +22,7 @@ func TestASeriesIsStoredOnlyInOneTopicAndAfterItsLastOffset(t *testing.T) {
 		{name: "a stale offset", after: 1, events: []protocol.Event{a, a}, code: protocol.OffsetMismatch},
 		{name: "the last offset", after: 2, events: []protocol.Event{a}, stored: 1},
 	} {
-		stored, err := AppendAsLeader(t.Context(), f.Broker, step.after, step.events)
+		stored, err := f.Broker.AppendAsLeader(t.Context(), step.after, step.events)
 		if stored != step.stored || (err == nil) != (step.code == "") || err != nil && protocol.CodeOf(err) != step.code {
 			t.Errorf("%s: got %d, %v, want %d, %q", step.name, stored, err, step.stored, step.code)
 		}

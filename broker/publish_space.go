@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // handOverPatience is the longest that one attempt to write waits for a leader with a full disk to hand its partition over.
@@ -28,7 +29,7 @@ func (b *batcher) awaitHandOver(ctx context.Context, err error) error {
 		if free < minimum+minimum/10 || late && minimum == 0 {
 			return err
 		}
-		if late || !Pause(ctx, retryPause) {
+		if late || !sleep.For(ctx, retryPause) {
 			break // the entry may also carry the writes of callers that can still retry
 		}
 	}

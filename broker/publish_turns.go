@@ -26,7 +26,7 @@ func newTurns() turns { return turns{semaphore.NewWeighted(turnUnits)} }
 
 // turnBytes returns the room for large batches, or 0 if the node has no memory limit.
 func (b *Broker) turnBytes() int64 {
-	limit := MemoryOf(b).Recent().Limit()
+	limit := b.Memory().Recent().Limit()
 	if b.budget.Economizes() {
 		return limit / frugalTurnsPart
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // DiskLog is a [Log] whose disk space the broker manages. With any other log, deleted events are not erased, and
@@ -27,7 +28,7 @@ type DiskLog interface {
 // one copy at a time needs disk space.
 func (b *Broker) reclaim() {
 	reclaimers := map[*replica.Replica]*replica.Reclaimer{}
-	for more := false; more && b.running.Err() == nil || Pause(b.running, untilTrim()); {
+	for more := false; more && b.running.Err() == nil || sleep.For(b.running, untilTrim()); {
 		more = false
 		replicas := b.replicas()
 		maps.DeleteFunc(reclaimers, func(p *replica.Replica, _ *replica.Reclaimer) bool { return !slices.Contains(replicas, p) })

@@ -27,7 +27,7 @@ func TestAFollowerThatRemovesEventsEarlyEndsUpLikeItsLeader(t *testing.T) {
 				for entries := leader.logs[0].entries; applied < len(entries) && (i == 99 || random.IntN(5) < 2); applied++ {
 					p.Apply(uint64(applied+1), entries[applied])
 				}
-				RetentionOf(follower.Broker).followRemovals(t.Context(), p, p.NextTopics())
+				follower.Broker.Retention().followRemovals(t.Context(), p, p.NextTopics())
 				if got, want := retainedUpTo(p, p.End()), retainedUpTo(leader.ensureReplica(0), p.End()); !slices.Equal(got, want) {
 					t.Fatalf("seed %d, step %d: got positions %v, want %v", seed, i, got, want)
 				}

@@ -1,11 +1,15 @@
 package broker
 
-import "github.com/pushd/pushd/broker/command"
+import (
+	"github.com/pushd/pushd/broker/command"
+
+	"github.com/pushd/pushd/protocol/sleep"
+)
 
 // watchDue starts the publication of due events in the partitions that this node leads, until the broker closes. It has
 // its own goroutine, so that retention never delays it.
 func (b *Broker) watchDue() {
-	for Pause(b.running, untilTrim()) {
+	for sleep.For(b.running, untilTrim()) {
 		if b.options.Provisional != nil && b.options.Provisional() {
 			continue // an early publication cannot be undone
 		}

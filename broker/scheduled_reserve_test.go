@@ -22,7 +22,7 @@ func TestOneSenderDoesNotStopEveryonesTimers(t *testing.T) {
 	}
 	schedule("game", "turn", 9)
 	for held := 1; schedule("flood", "", 1<<20); held++ {
-		if warnings := SchedulerOf(f.Broker).Warnings(); len(warnings) > 0 != (held >= 48) {
+		if warnings := f.Broker.Scheduler().Warnings(); len(warnings) > 0 != (held >= 48) {
 			t.Errorf("with %d MiB: got %q, want a warning from three quarters", held, warnings)
 		}
 	}
@@ -41,7 +41,7 @@ func TestOneSenderDoesNotStopEveryonesTimers(t *testing.T) {
 	}
 	for i := 0; i < 1000 && schedule(fmt.Sprint("user", i), "", size); i++ {
 	}
-	if over := SchedulerOf(f.Broker).Stats()[0].Bytes - scheduled.MaxBytes - scheduled.ReserveBytes; over < 0 || over > 2*size {
+	if over := f.Broker.Scheduler().Stats()[0].Bytes - scheduled.MaxBytes - scheduled.ReserveBytes; over < 0 || over > 2*size {
 		t.Errorf("many senders stopped %d bytes after the end of the reserve, want at most one event", over)
 	}
 }

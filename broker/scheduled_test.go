@@ -27,7 +27,7 @@ func (f *fixture) schedule(topic, key, id string) protocol.Published {
 func (f *fixture) pendingEvents(ctx context.Context) (all []protocol.ScheduledEvent) {
 	f.t.Helper()
 	for q := (protocol.ScheduledQuery{Limit: 7}); ; {
-		page, err := SchedulerOf(f.Broker).List(ctx, q)
+		page, err := f.Broker.Scheduler().List(ctx, q)
 		f.check(err)
 		if all, q.After = append(all, page.Events...), page.Next; page.Next == "" {
 			return all
@@ -80,10 +80,10 @@ func TestOverdueEventsArePublishedInOrderOnceThereIsALeader(t *testing.T) {
 		}
 		f.logs[0].down.Store(true)
 		time.Sleep(3 * time.Minute)
-		if got := SchedulerOf(f.Broker).Stats()[0]; got.Events != len(want) || got.Lateness != 2*time.Minute {
+		if got := f.Broker.Scheduler().Stats()[0]; got.Events != len(want) || got.Lateness != 2*time.Minute {
 			t.Errorf("got %+v, want %d events that are two minutes late", got, len(want))
 		}
-		if _, err := SchedulerOf(f.Broker).List(t.Context(), protocol.ScheduledQuery{}); protocol.CodeOf(err) != protocol.NoLeader {
+		if _, err := f.Broker.Scheduler().List(t.Context(), protocol.ScheduledQuery{}); protocol.CodeOf(err) != protocol.NoLeader {
 			t.Errorf("list: got %v, want no_leader", err)
 		}
 		if got := len(f.pendingEvents(AllowStale(t.Context()))); got != len(want) {
@@ -125,7 +125,7 @@ func TestAFullSetRefusesNewEventsButNotThoseOfABackup(t *testing.T) {
 		t.Errorf("got %v, want schedule_full", err)
 	}
 	f.publish("b", "immediate")
-	s := SchedulerOf(f.Broker)
+	s := f.Broker.Scheduler()
 	if n, err := s.Restore(t.Context(), []protocol.ScheduledEvent{{Event: protocol.Event{Topic: "c"}, Key: "k", Due: last.Due}}, ""); n != 1 || err != nil {
 		t.Errorf("restore: got %d, %v, want 1", n, err)
 	}
@@ -152,7 +152,7 @@ func TestARestoreKeepsNewerPendingEventsAndCanBeRepeated(t *testing.T) {
 			if deletes {
 				f.check(f.DeleteTopic(t.Context(), "deleted"))
 			}
-			if n, err := SchedulerOf(f.Broker).Restore(t.Context(), saved, ""); n != 2 || err != nil {
+			if n, err := f.Broker.Scheduler().Restore(t.Context(), saved, ""); n != 2 || err != nil {
 				t.Errorf("got %d, %v, want 2", n, err)
 			}
 		}
@@ -168,7 +168,7 @@ func TestARetriedRestorePublishesAnOverdueEventOnce(t *testing.T) {
 		f := newFixture(t, 1)
 		saved := []protocol.ScheduledEvent{{Event: delayed("a", "", "x").Event, Key: "k", Due: time.Now()}}
 		for range 2 {
-			if n, err := SchedulerOf(f.Broker).Restore(t.Context(), saved, "request"); n != 1 || err != nil {
+			if n, err := f.Broker.Scheduler().Restore(t.Context(), saved, "request"); n != 1 || err != nil {
 				t.Errorf("got %d, %v, want 1", n, err)
 			}
 			time.Sleep(time.Second)

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/internal/replica"
-	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/broker/internal/space"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // measureRest is how many times as long as it took a measurement of backlogs is used.
@@ -46,7 +46,7 @@ func (b *Broker) measureBacklogs(p *replica.Replica) {
 		b.spawn(func() {
 			defer here.measuring.Store(nil)
 			p.NoteHeld(p.MeasureHeld(b.running))
-			Pause(b.running, max(2*trimPeriod, measureRest*time.Since(began)))
+			sleep.For(b.running, max(2*trimPeriod, measureRest*time.Since(began)))
 		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/internal/replica"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 const (
@@ -27,8 +28,8 @@ type Splitter struct {
 	log Log
 }
 
-// SplitterOf returns the splitter of a partition, if this node has an open replica.
-func SplitterOf(b *Broker, partition uint16) (s Splitter, ok bool) {
+// Splitter returns the splitter of a partition, if this node has an open replica.
+func (b *Broker) Splitter(partition uint16) (s Splitter, ok bool) {
 	s = Splitter{b, b.replica(partition), b.logOf(partition)}
 	return s, s.p != nil && s.log != nil
 }
@@ -94,7 +95,7 @@ func (s Splitter) Commit(ctx context.Context, split catalog.Split) error {
 
 func (s Splitter) await(ctx context.Context, index uint64) error {
 	for s.p.Applied() < index {
-		if !Pause(ctx, splitPoll) {
+		if !sleep.For(ctx, splitPoll) {
 			return fmt.Errorf("wait for entry %d of partition %d: %w", index, s.p.ID(), ctx.Err())
 		}
 	}

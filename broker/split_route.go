@@ -9,6 +9,7 @@ import (
 	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/internal/subscriber"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // followSplits restarts the feeds of the partitions that a new catalog has split, and wakes their subscribers.
@@ -29,7 +30,7 @@ func routed[T any](ctx context.Context, attempt func() (T, error)) (T, error) {
 		if !replica.IsMoved(err) {
 			return result, err
 		}
-		if !Pause(ctx, retryPause) {
+		if !sleep.For(ctx, retryPause) {
 			return result, subscriber.StaleRoutingError()
 		}
 	}
@@ -56,7 +57,7 @@ func (q *queue) awaitAncestors(ctx context.Context, routing catalog.Routing) boo
 	for id := q.partition; int(id) >= routing.Base; {
 		id = routing.Parent(id)
 		for ancestor := q.broker.queueOf(id); ancestor.holdsOlder(generations); {
-			if !Pause(ctx, splitPoll) {
+			if !sleep.For(ctx, splitPoll) {
 				return false
 			}
 		}
@@ -75,7 +76,7 @@ func (q *queue) holdsOlder(generation int) bool {
 func (q *queue) reroute(ctx context.Context, batch []*pending, unknown error) {
 	b := q.broker
 	for b.catalog.Load().PartitionOf(batch[0].Event.Topic) == q.partition {
-		if !Pause(ctx, splitPoll) {
+		if !sleep.For(ctx, splitPoll) {
 			q.refuse(batch, q.refusal(subscriber.StaleRoutingError(), unknown))
 			return
 		}

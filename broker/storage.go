@@ -9,17 +9,17 @@ type Storage struct {
 	Shared bool
 }
 
-// StorageOf returns the storage of this node's replica of a partition, or the zero value if it has none.
-func StorageOf(b *Broker, partition uint16) (s Storage) {
+// Storage returns the storage of this node's replica of a partition, or the zero value if it has none.
+func (b *Broker) Storage(partition uint16) (s Storage) {
 	if p := b.replica(partition); p != nil {
 		s.Bytes, s.Shared = p.Size()
 	}
 	return s
 }
 
-// LogTimeOf returns the time of the newest entry in this node's replica of a partition, or the zero value if it has none.
+// LogTime returns the time of the newest entry in this node's replica of a partition, or the zero value if it has none.
 // It never goes back, and no event is stamped earlier.
-func LogTimeOf(b *Broker, partition uint16) time.Time {
+func (b *Broker) LogTime(partition uint16) time.Time {
 	if p := b.replica(partition); p != nil {
 		return p.LogTime()
 	}

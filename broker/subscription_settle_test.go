@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // distantPeers delays every call by a round trip.
@@ -18,7 +19,7 @@ type distantPeers struct {
 }
 
 func (d distantPeers) Call(ctx context.Context, node string, method uint8, req []byte) ([]byte, error) {
-	if !Pause(ctx, d.roundTrip) {
+	if !sleep.For(ctx, d.roundTrip) {
 		return nil, ctx.Err()
 	}
 	return d.Peers.Call(ctx, node, method, req)

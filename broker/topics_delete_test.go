@@ -31,7 +31,7 @@ func TestAConditionalDeletionSparesLaterEvents(t *testing.T) {
 				edge, _ := newEdge(t, f)
 				f.publish("a", "1")
 				var publishing sync.WaitGroup
-				err := DeleteIf(t.Context(), edge.Broker, "a", func() (bool, error) {
+				err := edge.Broker.DeleteIf(t.Context(), "a", func() (bool, error) {
 					c.meanwhile(f, &publishing)
 					return true, nil
 				})
@@ -48,7 +48,7 @@ func TestAConditionalDeletionDoesWhatItsCallerDecides(t *testing.T) {
 	f := newFixture(t, 1)
 	f.publish("a", "1")
 	deleteIf := func(unwanted bool) error {
-		return DeleteIf(t.Context(), f.Broker, "a", func() (bool, error) { return unwanted, nil })
+		return f.Broker.DeleteIf(t.Context(), "a", func() (bool, error) { return unwanted, nil })
 	}
 	f.check(deleteIf(false))
 	f.want(f.subscribe("earliest", "a"), "1")
@@ -65,7 +65,7 @@ func TestAConditionalDeletionOutlastsLostAnswers(t *testing.T) {
 			edge, peers := newEdge(t, f)
 			f.publish("a", "1")
 			peers.deaf.Store(lost)
-			f.check(DeleteIf(t.Context(), edge.Broker, "a", func() (bool, error) { return true, nil }))
+			f.check(edge.Broker.DeleteIf(t.Context(), "a", func() (bool, error) { return true, nil }))
 			f.want(f.subscribe("earliest", "a"))
 		})
 	}
@@ -84,14 +84,14 @@ func TestAConditionalDeletionNeedsNoCurrentReplicaOnItsNode(t *testing.T) {
 		follower.down.Store(true)
 		behind.OpenPartition(0, stuckFollower{follower})
 		f.publish("a", "1")
-		f.check(DeleteIf(t.Context(), behind.Broker, "a", func() (bool, error) { return true, nil }))
+		f.check(behind.Broker.DeleteIf(t.Context(), "a", func() (bool, error) { return true, nil }))
 		f.want(f.subscribe("earliest", "a"))
 	})
 }
 
 func TestAConditionalDeletionFailsOnANodeThatHasNotJoined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		err := DeleteIf(t.Context(), newNode(t, Options{Self: "new"}).Broker, "a", func() (bool, error) { return true, nil })
+		err := newNode(t, Options{Self: "new"}).Broker.DeleteIf(t.Context(), "a", func() (bool, error) { return true, nil })
 		if protocol.CodeOf(err) != protocol.NoLeader {
 			t.Errorf("got %v, want %s", err, protocol.NoLeader)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // campaign makes this replica stand for election when no leader is known and a quorum would vote for it. hashicorp/raft
@@ -210,19 +211,4 @@ func (p *groupTransport) endCandidacy(other *raft.RequestVoteRequest) {
 }
 
 // pause waits. It returns false if the replica was closed meanwhile.
-func (p *groupTransport) pause(d time.Duration) bool { return pause(p.ctx, d) }
-
-// pause waits. It returns false if ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	if d <= 0 { // in a synctest bubble, concurrent timers that are already due crash Go's race detector
-		return ctx.Err() == nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+func (p *groupTransport) pause(d time.Duration) bool { return sleep.For(p.ctx, d) }

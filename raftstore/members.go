@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // Replica is a node's replica in a group's configuration.
@@ -147,7 +148,7 @@ func (g *Group) awaitQuorumWithout(ctx context.Context, id string) error {
 				return err
 			}
 		} else {
-			pause(ctx, resumePause)
+			sleep.For(ctx, resumePause)
 		}
 		if err := g.refuse(ctx); err != nil {
 			return err

@@ -52,7 +52,7 @@ func (p *purger) step(now time.Time, level disk.Level) {
 		level = disk.Enough
 	}
 	if p.shrinkWanted.Swap(false) || level > p.level {
-		p.shrinking, p.shrinkUntil = wal.PurgeInactive(s.wal), now.Add(shrinkPatience)
+		p.shrinking, p.shrinkUntil = s.wal.PurgeInactive(), now.Add(shrinkPatience)
 	}
 	p.level = level
 	if p.shrinking != nil {
@@ -80,7 +80,7 @@ func (p *purger) beginErasing(now time.Time) {
 		p.quarantine = now
 	}
 	if wanted || p.store.wal.HoldsDropped() {
-		p.erasing, p.rotated = wal.PurgeAll(p.store.wal), time.Time{}
+		p.erasing, p.rotated = p.store.wal.PurgeAll(), time.Time{}
 	} else {
 		p.noteErased()
 	}

@@ -20,8 +20,8 @@ const (
 // Seeds creates the groups of a store that start from a snapshot.
 type Seeds struct{ store *Store }
 
-// SeedsOf returns the seeds of a store.
-func SeedsOf(s *Store) Seeds { return Seeds{s} }
+// Seeds returns the seeds of a store.
+func (s *Store) Seeds() Seeds { return Seeds{s} }
 
 // Put stores a new group whose history is a snapshot. All voters must be seeded with equivalent snapshots before any
 // of them opens the group. It replaces the seed of a lower attempt or with lost records, and refuses any other stored
@@ -100,7 +100,7 @@ func (s Seeds) Attempt(id uint16) uint64 {
 
 // ElectFirst has a seeded replica stand for the group's first election as soon as a quorum is open. Call it on one
 // replica. It does not block.
-func ElectFirst(g *Group) {
+func (g *Group) ElectFirst() {
 	g.store.mux.spawn(func() {
 		for range g.store.opts.HeartbeatTimeout / firstCampaign {
 			if !g.transport.pause(firstCampaign) || g.Term() != 1 {
@@ -114,10 +114,10 @@ func ElectFirst(g *Group) {
 	})
 }
 
-// yieldToFirst delays the campaign of a new seeded replica. Competing with [ElectFirst] would cost further elections
+// yieldToFirst delays the campaign of a new seeded replica. Competing with [Group.ElectFirst] would cost further elections
 // and a leadership transfer.
 func yieldToFirst(g *Group) {
-	if g.Term() == 1 && SeedsOf(g.store).Attempt(g.id) != 0 {
+	if g.Term() == 1 && g.store.Seeds().Attempt(g.id) != 0 {
 		g.transport.pause(g.store.opts.HeartbeatTimeout / 2)
 	}
 }

@@ -12,7 +12,7 @@ import (
 func seededCluster(t *testing.T) *cluster {
 	c := newCluster(t, 3, func(o *Options) { o.HeartbeatTimeout = time.Hour })
 	for _, n := range c.nodes {
-		if err := SeedsOf(n.store).Put(1, 1, c.ids(), echoSnapshot{}); err != nil {
+		if err := n.store.Seeds().Put(1, 1, c.ids(), echoSnapshot{}); err != nil {
 			t.Fatal(err)
 		}
 	}

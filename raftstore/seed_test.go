@@ -21,7 +21,7 @@ func (gatedState) Release()                          {}
 func seededStore(t *testing.T, attempt uint64) *Store {
 	s, err := OpenOffline(Options{Dir: t.TempDir(), NodeID: "a", SegmentBytes: 256 << 10})
 	if err == nil {
-		err = SeedsOf(s).Put(1, attempt, []string{"a"}, gatedState(nil))
+		err = s.Seeds().Put(1, attempt, []string{"a"}, gatedState(nil))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -33,8 +33,8 @@ func TestOnlyALaterAttemptReplacesASeed(t *testing.T) {
 	s := seededStore(t, 5)
 	defer s.Close()
 	for _, attempt := range []uint64{4, 5, 6} {
-		if err := SeedsOf(s).Put(1, attempt, []string{"a"}, gatedState(nil)); (err == nil) != (attempt > 5) || SeedsOf(s).Attempt(1) != max(attempt, 5) {
-			t.Errorf("attempt %d after 5: got %v and the seed of %d", attempt, err, SeedsOf(s).Attempt(1))
+		if err := s.Seeds().Put(1, attempt, []string{"a"}, gatedState(nil)); (err == nil) != (attempt > 5) || s.Seeds().Attempt(1) != max(attempt, 5) {
+			t.Errorf("attempt %d after 5: got %v and the seed of %d", attempt, err, s.Seeds().Attempt(1))
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // delaySyncs makes each sync of some nodes take a while, until restore is called.
@@ -29,7 +31,7 @@ func (c *cluster) awaitCommit(group uint16, limit time.Duration) *testNode {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
 	defer cancel()
-	for pause(ctx, 10*time.Millisecond) {
+	for sleep.For(ctx, 10*time.Millisecond) {
 		for _, n := range c.nodes {
 			if g := n.groups[group]; n.store != nil && g.IsLeader() {
 				if _, err := g.Propose(ctx, []byte("x")); err == nil {

@@ -10,6 +10,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // The attachments of a snapshot are sent before the snapshot, on the same connection, one after the other:
@@ -41,7 +43,7 @@ func (p *pacer) take(ctx context.Context, n int) error {
 	wait := p.next.Sub(now)
 	p.next = p.next.Add(time.Duration(int64(n) * int64(time.Second) / p.rate))
 	p.mu.Unlock()
-	if wait >= time.Millisecond && pause(ctx, wait) {
+	if wait >= time.Millisecond && sleep.For(ctx, wait) {
 		return nil
 	}
 	return ctx.Err()

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushd/pushd/broker/internal/sleep"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // errBadFrame says that a frame can't be decoded, or does not fit the request.

@@ -68,7 +68,7 @@ func TestReadersWithBadEventsContinueBesideFailingWebhooks(t *testing.T) {
 	o := trusting
 	o.Self = "self"
 	testCluster(t, 1, o, func(t *testing.T, c *cluster) {
-		w := &workers{cluster: c, edge: ConsumersOf(c.Dispatcher)}
+		w := &workers{cluster: c, edge: c.Dispatcher.Consumers()}
 		w.put("jobs", protocol.ConsumerSpec{Topics: []string{"work"}})
 		w.engine.Probe().SetMemoryLimit(8 << 20)
 		w.addFailing(40, 2000)

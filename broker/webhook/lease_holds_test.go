@@ -82,7 +82,7 @@ func TestAFullTopicRefusesUntilWorkersCatchUp(t *testing.T) {
 		}
 		w.wantReason("a is full and refuses publishes")
 		time.Sleep(2 * measurePeriod)
-		if got := ConsumersOf(w.Dispatcher).Warnings(); len(got) != 1 || !strings.Contains(got[0], "refuses publishes") {
+		if got := w.Dispatcher.Consumers().Warnings(); len(got) != 1 || !strings.Contains(got[0], "refuses publishes") {
 			t.Errorf("got the warnings %q, want one about the full topic", got)
 		}
 		if got := w.ackAll(); accepted != 100 || got != 100 || !w.offer() {
@@ -155,7 +155,7 @@ func TestExcludedTypesLeaveTheLagBehindAnyNumberOfWantedOnes(t *testing.T) {
 			wantLag := func(want uint64) {
 				t.Helper()
 				time.Sleep(3 * measurePeriod)
-				if got, metric := w.status().Lag.Events, ConsumersOf(w.Dispatcher).Figures()["jobs"].Backlog; got != want || metric != want {
+				if got, metric := w.status().Lag.Events, w.Dispatcher.Consumers().Figures()["jobs"].Backlog; got != want || metric != want {
 					t.Errorf("%s: got a lag of %d and a metric of %d, want %d", ordering, got, metric, want)
 				}
 			}

@@ -73,7 +73,7 @@ func TestAHungJobAndAFailingOneAreReported(t *testing.T) {
 			w.wantSettled("", pulls.OpExtend, 0, r...)
 		}
 		w.wantReason("an event of a has been leased for 1m3s")
-		if got := ConsumersOf(w.Dispatcher).Warnings(); len(got) != 1 || !strings.HasPrefix(got[0], "consumer jobs: an event of a has been leased") {
+		if got := w.Dispatcher.Consumers().Warnings(); len(got) != 1 || !strings.HasPrefix(got[0], "consumer jobs: an event of a has been leased") {
 			t.Errorf("got the warnings %q, want one about the hung job", got)
 		}
 		w.wantSettled("", pulls.OpNack, time.Minute, r...)

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/internal/paging"
 	"github.com/pushd/pushd/broker/internal/pulls"
 	"github.com/pushd/pushd/protocol"
@@ -46,7 +45,7 @@ func (h *coldHistory) publishSegment() int {
 		h.cluster.publish(topic, fmt.Sprint(h.published[topic]))
 		h.published[topic]++
 	}
-	splitter, _ := broker.SplitterOf(h.cluster.broker, 0)
+	splitter, _ := h.cluster.broker.Splitter(0)
 	if _, err := splitter.Prepare(ctx); err != nil { // ends the segment
 		h.cluster.t.Fatal(err)
 	}

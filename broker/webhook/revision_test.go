@@ -133,7 +133,7 @@ func TestAStoredReplayOfAConsumerIsNotRefusedAfterwards(t *testing.T) {
 			return broker.RequireCurrent(ctx, w.catalog.Current().Consumer("jobs").Revision < before+2, what)
 		}})
 		n.leads.Store(false)
-		if got, err := ConsumersOf(n.d).Replay(ctx, "jobs", "earliest"); err != nil || got.Name != "jobs" {
+		if got, err := n.d.Consumers().Replay(ctx, "jobs", "earliest"); err != nil || got.Name != "jobs" {
 			t.Errorf("got %+v, %v", got, err)
 		}
 	})

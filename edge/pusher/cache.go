@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -32,7 +33,7 @@ func (s *Service) cached(ctx context.Context, topic string) (last *protocol.Even
 func pollCache(ctx context.Context, reader *broker.Subscription, topic string) (broker.Batch, error) {
 	waiting, cancel := context.WithTimeout(ctx, cachePatience)
 	defer cancel()
-	for again := true; again; again = broker.Pause(waiting, cachePause) {
+	for again := true; again; again = sleep.For(waiting, cachePause) {
 		batch, err := reader.Poll(ctx, protocol.DefaultPageEvents)
 		if err != nil || len(batch.Items) > 0 || batch.UpToDate {
 			return batch, err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // maxConfirmations allows for a confirmation that is late itself. On a slow network, all of them are.
@@ -38,7 +39,7 @@ func (w *worker) extendThroughOutage(ctx context.Context, receipt string) error 
 			return err
 		}
 		w.client.leave(server)
-		sleep(ctx, w.client.backoff(failures, err))
+		sleep.For(ctx, w.client.backoff(failures, err))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // lateJob is an event with a lease of 3 s that a waiting pull returns.
@@ -47,7 +48,7 @@ func (j lateJob) consume(t *testing.T) (*fakeConsumer, string) {
 		}
 		response := httptest.NewRecorder()
 		f.serve(response, r)
-		sleep(r.Context(), j.delay)
+		sleep.For(r.Context(), j.delay)
 		_, _ = response.Body.WriteTo(w)
 	})
 	reported, err := consumeFor(t, c, j.stop, 1, func(context.Context, LeasedEvent) error {

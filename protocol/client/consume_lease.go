@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // process handles one event and stores the result. asked is when its pull was sent.
@@ -215,7 +216,7 @@ func (w *worker) submit(ctx context.Context, queue settleQueue, receipt string, 
 				return err
 			}
 			w.client.leave(server) // it may be cut off from the leader
-			if !sleep(ctx, w.client.backoff(failures, err)) {
+			if !sleep.For(ctx, w.client.backoff(failures, err)) {
 				return err
 			}
 		case <-ctx.Done():

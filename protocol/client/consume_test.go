@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -57,7 +58,7 @@ func (f *fakeConsumer) serve(w http.ResponseWriter, r *http.Request) {
 	} else if body.Release {
 		action = "release"
 	}
-	sleep(r.Context(), 10*time.Millisecond) // an abandoned request must not outlive the test
+	sleep.For(r.Context(), 10*time.Millisecond) // an abandoned request must not outlive the test
 	f.mu.Lock()
 	f.batches++
 	results := make([]wire.SettleResult, len(body.Receipts))
@@ -115,7 +116,7 @@ func consumeFor(t *testing.T, c *Client, d time.Duration, concurrency int, h Han
 
 func takes(d time.Duration) Handler {
 	return func(ctx context.Context, _ LeasedEvent) error {
-		sleep(ctx, d)
+		sleep.For(ctx, d)
 		return context.Cause(ctx)
 	}
 }

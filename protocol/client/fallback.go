@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // A proxy may refuse WebSockets, or hold back event streams. A subscription whose
@@ -65,7 +66,7 @@ func (s *Subscription) descend() {
 // climb tries better transports until the best one works, or ctx ends. An overloaded
 // cluster makes many clients fall back together, so their pauses have jitter.
 func (s *Subscription) climb(ctx context.Context) {
-	for pause := 2 * s.client.options.PingInterval; sleep(ctx, jitter(2*pause)); pause = min(2*pause, longestClimb) {
+	for pause := 2 * s.client.options.PingInterval; sleep.For(ctx, jitter(2*pause)); pause = min(2*pause, longestClimb) {
 		s.mu.Lock()
 		level := slices.Index(transports, s.transport)
 		s.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -30,7 +31,7 @@ func (p *poller) next(ctx context.Context) (batch, error) {
 		if s.options.OnPresence != nil {
 			wait = min(wait, presenceEvery)
 		}
-	case p.idle && !sleep(ctx, s.options.PollEvery):
+	case p.idle && !sleep.For(ctx, s.options.PollEvery):
 		return batch{}, ctx.Err()
 	}
 	b, err := s.readPage(ctx, wait)

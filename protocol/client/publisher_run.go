@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -38,7 +39,7 @@ func (p *Publisher) run(ctx context.Context) {
 		if d, ok := errors.AsType[*draining](err); ok {
 			wait = d.after
 		}
-		sleep(ctx, wait)
+		sleep.For(ctx, wait)
 	}
 }
 

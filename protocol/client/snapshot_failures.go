@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // failurePrefixes name the topics to which unfinished events move: dead letters, and the retries of Web Push.
@@ -25,7 +26,7 @@ func (b *backup) noteRemoval() { b.failuresDue = time.Now().Add(deadLetterDelay)
 // It reads no other topics. A restore discards a topic's events before a gap, so a later gap could cost saved events
 // whose dead letters are not in the list.
 func (b *backup) saveFailures(ctx context.Context) error {
-	if !sleep(ctx, time.Until(b.failuresDue)) {
+	if !sleep.For(ctx, time.Until(b.failuresDue)) {
 		return ctx.Err()
 	}
 	var selectors []string

@@ -15,6 +15,7 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // takesGood serves subscriptions and publishes on every transport, and fails the test for any token but "good".
@@ -77,7 +78,7 @@ func TestALateTokenIsUsedAndEndsTheOtherCalls(t *testing.T) {
 		c := inBubble(t, Options{GetToken: func(ctx context.Context) (string, error) {
 			running.Add(1)
 			defer running.Add(-1)
-			if calls.Add(1) == 1 && sleep(ctx, 3*time.Minute) {
+			if calls.Add(1) == 1 && sleep.For(ctx, 3*time.Minute) {
 				return "good", nil
 			}
 			<-ctx.Done()
@@ -126,7 +127,7 @@ func TestASlowSignInOutlastsTheAttemptThatBeganIt(t *testing.T) {
 		t.Run(string(transport), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := inBubble(t, Options{GetToken: func(ctx context.Context) (string, error) {
-					sleep(ctx, time.Minute)
+					sleep.For(ctx, time.Minute)
 					return "good", ctx.Err()
 				}}, takesGood(t))
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

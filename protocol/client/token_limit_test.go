@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // tokenCache returns a GetToken that holds a lock during its request, and has no timeout but its context.
@@ -16,7 +18,7 @@ func tokenCache(delay func(n int32) time.Duration) func(context.Context) (string
 	return func(ctx context.Context) (string, error) {
 		lock <- struct{}{}
 		defer func() { <-lock }()
-		sleep(ctx, delay(requests.Add(1)))
+		sleep.For(ctx, delay(requests.Add(1)))
 		return "good", ctx.Err()
 	}
 }

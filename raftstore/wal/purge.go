@@ -17,7 +17,7 @@ type Purge struct {
 }
 
 // PurgeAll begins a purge that includes the active segment.
-func PurgeAll(w *Log) *Purge {
+func (w *Log) PurgeAll() *Purge {
 	w.dropped.Store(false)
 	w.pool.discardBelow(math.MaxUint64)
 	writeFrame(w, false) // pending copies of old entries must not reach a segment that stays
@@ -25,7 +25,7 @@ func PurgeAll(w *Log) *Purge {
 }
 
 // PurgeInactive begins a purge that keeps the active segment, and so needs no new one.
-func PurgeInactive(w *Log) *Purge {
+func (w *Log) PurgeInactive() *Purge {
 	active := w.current().number
 	w.pool.discardBelow(max(active, w.pool.reuseFrom.Load()))
 	return &Purge{log: w, below: active, shrinks: true}

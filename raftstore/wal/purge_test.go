@@ -38,7 +38,7 @@ func TestAPurgeLeavesNoDroppedBytesAndSurvivesPowerCuts(t *testing.T) {
 				t.Fatalf("%d entries: a power cut lost entries; damage %+v", n, d)
 			}
 		}
-		p := PurgeAll(w)
+		p := w.PurgeAll()
 		for !p.Rotate() {
 			cut()
 		}

@@ -118,7 +118,7 @@ func TestAGroupOutlastsTheSegmentsThatWereWrittenWhileItWasDamaged(t *testing.T)
 		t.Fatal(err)
 	}
 	l.Snapshotted(14)
-	purge := PurgeInactive(w)
+	purge := w.PurgeInactive()
 	for !purge.Advance(func(_ *GroupLog, release func() bool) { release() }) {
 	}
 	_ = w.Close()

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushd/pushd/broker/internal/sleep"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 var (

@@ -65,7 +65,7 @@ func (r *replica) open() {
 	}
 	c.mu.Unlock()
 	b.OpenPartition(r.id, r)
-	broker.RetentionOf(b).Settle(context.Background(), r.id)
+	b.Retention().Settle(context.Background(), r.id)
 	r.current.Store(true)
 }
 

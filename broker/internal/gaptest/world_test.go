@@ -65,7 +65,7 @@ func (w *world) setPolicy(p protocol.Policy) {
 }
 
 func (w *world) propagate(index uint64) {
-	must(broker.RetentionOf(w.leader.Load().broker()).Propagate(context.Background(), index))
+	must(w.leader.Load().broker().Retention().Propagate(context.Background(), index))
 	w.promise()
 }
 
@@ -99,7 +99,7 @@ func (w *world) runAhead(n *node) {
 	}
 	n.pause()
 	for _, r := range n.replicas {
-		broker.RetentionOf(n.broker()).Settle(context.Background(), r.id)
+		n.broker().Retention().Settle(context.Background(), r.id)
 	}
 	n.full.Store(true)
 	time.Sleep(tick)
@@ -138,7 +138,7 @@ func (w *world) roll() {
 }
 
 func splitter(n *node, partition uint16) broker.Splitter {
-	s, _ := broker.SplitterOf(n.broker(), partition)
+	s, _ := n.broker().Splitter(partition)
 	return s
 }
 

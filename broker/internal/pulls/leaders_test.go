@@ -11,6 +11,7 @@ import (
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -38,7 +39,7 @@ func (f *fakeReplica) serve(ctx context.Context, c Call, now time.Duration) (Rep
 		return Reply{}, broker.ErrNotLeader
 	}
 	f.acks.Add(1)
-	if !broker.Pause(ctx, f.commit) {
+	if !sleep.For(ctx, f.commit) {
 		return Reply{}, ctx.Err()
 	}
 	return Reply{Codes: make([]protocol.Code, len(c.Receipts))}, nil

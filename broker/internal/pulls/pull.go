@@ -13,6 +13,7 @@ import (
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // pull is a worker's request for events, on the node that serves it. It waits first and leases afterwards.
@@ -102,10 +103,10 @@ func (p *pull) run(ctx context.Context, wait time.Duration) error {
 		case lastTry:
 			return errUnavailable(p.err, protocol.NoLeader)
 		case p.err != nil:
-			broker.Pause(ctx, pause)
+			sleep.For(ctx, pause)
 		case len(offers) > 0: // another pull was faster, or the events had unwanted types
 			pause = time.Millisecond
-			broker.Pause(ctx, pause)
+			sleep.For(ctx, pause)
 		}
 	}
 	return nil
@@ -207,7 +208,7 @@ func (r *Router) undoLater(w *catalog.Webhook, calls ...*Call) {
 			ctx, cancel := context.WithTimeout(r.running, settlePatience)
 			defer cancel()
 			for pause := firstPause; ; pause = min(2*pause, maxPause) {
-				if _, err := r.callLeader(ctx, w, call); err == nil || !broker.Pause(ctx, pause) {
+				if _, err := r.callLeader(ctx, w, call); err == nil || !sleep.For(ctx, pause) {
 					return
 				}
 			}

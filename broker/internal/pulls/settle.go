@@ -9,6 +9,7 @@ import (
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // settlement is an ack, nack, release or extend on the node that serves the worker.
@@ -60,7 +61,7 @@ func (s *settlement) route(ctx context.Context, indexes []int, again bool, pause
 	defer sending.Wait()
 	for p, part := range parts {
 		sending.Go(func() {
-			if left, unknown := s.send(ctx, p, part, again); len(left) > 0 && broker.Pause(ctx, pause) {
+			if left, unknown := s.send(ctx, p, part, again); len(left) > 0 && sleep.For(ctx, pause) {
 				s.route(ctx, left, unknown, min(2*pause, maxSettlePause))
 			}
 		})

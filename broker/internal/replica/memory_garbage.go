@@ -2,7 +2,8 @@ package replica
 
 import (
 	"runtime/debug"
-	"runtime/metrics"
+
+	"github.com/pushd/pushd/protocol/heap"
 )
 
 const (
@@ -28,21 +29,8 @@ func (h heapUse) needsCollection() bool {
 // awaitCollector collects garbage if it has taken the runtime beyond its limit. The runtime gives the collector at most
 // half of the CPU. Beyond that it lets the heap grow and keeps free pages, which on a nearly full node ends with the kernel.
 func awaitCollector() {
-	samples := []metrics.Sample{
-		{Name: "/gc/gomemlimit:bytes"},
-		{Name: "/memory/classes/total:bytes"},
-		{Name: "/memory/classes/heap/released:bytes"},
-		{Name: "/memory/classes/heap/objects:bytes"},
-		{Name: "/memory/classes/heap/free:bytes"},
-		{Name: "/gc/heap/live:bytes"},
-	}
-	metrics.Read(samples)
-	use := heapUse{
-		limit: samples[0].Value.Uint64(),
-		held:  samples[1].Value.Uint64() - samples[2].Value.Uint64(),
-		heap:  samples[3].Value.Uint64() + samples[4].Value.Uint64(),
-		live:  samples[5].Value.Uint64(),
-	}
+	now := heap.Read()
+	use := heapUse{limit: now.Limit, held: now.Held, heap: now.Objects + now.Free, live: now.Live}
 	if use.needsCollection() {
 		debug.FreeOSMemory()
 	}

@@ -10,8 +10,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // Sizes for segments of [defaultSegmentBytes]. [Replica.scaled] adapts them to others.

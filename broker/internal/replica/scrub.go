@@ -5,8 +5,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // Scrub reads all sealed segments again and again, at rate bytes per second, until the node stops. So damage is found

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/internal/leap"
-	"github.com/pushd/pushd/broker/internal/sleep"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/protocol/wire"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/protocol/wire"
 )
 

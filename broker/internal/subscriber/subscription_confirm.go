@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushd/pushd/broker/internal/sleep"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // confirmation tells a reader that its node has everything that was acknowledged before some moment of the reader's

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/internal/sleep"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/protocol/wire"
 )
 

@@ -4,10 +4,10 @@ import (
 	"context"
 	"os"
 	"runtime/debug"
-	"runtime/metrics"
 	"time"
 
 	"github.com/pushd/pushd/cmd/pushd/internal/config"
+	"github.com/pushd/pushd/protocol/heap"
 )
 
 // A burst of clients that connect leaves about as much garbage as they keep, and
@@ -56,14 +56,6 @@ func (m memory) rests(before, given memory) bool {
 }
 
 func readMemory() memory {
-	samples := []metrics.Sample{
-		{Name: "/gc/heap/allocs:bytes"},
-		{Name: "/memory/classes/heap/objects:bytes"},
-		{Name: "/memory/classes/heap/free:bytes"},
-		{Name: "/memory/classes/heap/unused:bytes"},
-		{Name: "/gc/heap/live:bytes"},
-	}
-	metrics.Read(samples)
-	value := func(i int) uint64 { return samples[i].Value.Uint64() }
-	return memory{allocated: value(0), holds: value(1) + value(2) + value(3), live: value(4)}
+	now := heap.Read()
+	return memory{allocated: now.Allocated, holds: now.Objects + now.Free + now.Unused, live: now.Live}
 }

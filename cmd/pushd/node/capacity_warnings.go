@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 const capacityPeriod = 10 * time.Second
@@ -24,7 +24,7 @@ type capacityWatch struct{ latest atomic.Value }
 func (w *capacityWatch) run(ctx context.Context, log *slog.Logger, reached func() map[string]uint64) {
 	var oldest, previous map[string]uint64
 	heap := heapWatch{log: log}
-	for broker.Pause(ctx, capacityPeriod) {
+	for sleep.For(ctx, capacityPeriod) {
 		warnings := heap.observe(readHeapUse())
 		now := reached()
 		for limit, setting := range capacitySettings {

@@ -3,7 +3,8 @@ package node
 import (
 	"fmt"
 	"log/slog"
-	"runtime/metrics"
+
+	"github.com/pushd/pushd/protocol/heap"
 )
 
 // Shares of the Go runtime's memory limit. The less room the live heap leaves, the more often the collector runs.
@@ -16,9 +17,8 @@ const (
 type heapUse struct{ liveBytes, limitBytes uint64 }
 
 func readHeapUse() heapUse {
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
-	metrics.Read(samples)
-	return heapUse{samples[0].Value.Uint64(), samples[1].Value.Uint64()}
+	now := heap.Read()
+	return heapUse{now.Live, now.Limit}
 }
 
 func (u heapUse) exceeds(percent uint64) bool { return u.liveBytes > u.limitBytes/100*percent }

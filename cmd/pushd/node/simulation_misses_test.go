@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 	_ "unsafe" // for go:linkname
-
-	"github.com/pushd/pushd/broker"
 )
 
 // forceMisses is paging.ForceMisses, which only the broker's packages can import, and which must not become public API.
@@ -21,7 +19,7 @@ func (s *sim) endSegments() {
 	for _, i := range s.up() {
 		n := s.node(i)
 		for id := 0; n != nil && id < s.partitions; id++ {
-			if splitter, ok := broker.SplitterOf(n.broker, uint16(id)); ok {
+			if splitter, ok := n.broker.Splitter(uint16(id)); ok {
 				_, _ = splitter.Prepare(ctx) // followers refuse
 			}
 		}

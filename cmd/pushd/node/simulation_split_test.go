@@ -170,7 +170,7 @@ func (s *simSplits) begin() bool {
 func (s *simSplits) isFrozen() bool {
 	for _, i := range s.up() {
 		for p := range s.node(i).probe().Replicas() {
-			if parent, ok := broker.SplitterOf(s.node(i).broker, p); ok && parent.Frozen() {
+			if parent, ok := s.node(i).broker.Splitter(p); ok && parent.Frozen() {
 				return true
 			}
 		}

@@ -23,12 +23,12 @@ func TestANodeThatLagsTakesNoNewEventForOneOfADeletedTopic(t *testing.T) {
 		w.notify("users.ann", "new", "")
 		epoch := w.epochOf("users.ann")
 		time.AfterFunc(100*time.Millisecond, w.Heal)
-		removal, _ := broker.RemovalOf(w.Context(), w.node(lagging).broker, "users.ann", epoch, 1) // an error loses no retry
+		removal, _ := w.node(lagging).broker.RemovalOf(w.Context(), "users.ann", epoch, 1) // an error loses no retry
 		if removal != (broker.Removal{}) {
 			w.Errorf("got %+v for a retained event", removal)
 		}
 		time.Sleep(10 * time.Second)
-		removal, err := broker.RemovalOf(w.Context(), w.node(lagging).broker, "users.ann", old, 1)
+		removal, err := w.node(lagging).broker.RemovalOf(w.Context(), "users.ann", old, 1)
 		if err != nil || !removal.Deleted {
 			w.Errorf("got %+v and %v for the deleted event", removal, err)
 		}

@@ -251,7 +251,7 @@ func (r *record) event(kind string, m *protocol.Member, count int) protocol.Even
 
 // store appends some events, from the first on, and applies those that were stored.
 func (r *record) store(ctx context.Context, events []protocol.Event) error {
-	stored, err := broker.AppendAsLeader(ctx, r.of.Broker, r.last, events)
+	stored, err := r.of.Broker.AppendAsLeader(ctx, r.last, events)
 	for _, e := range events[:stored] {
 		e.Offset = r.last + 1
 		r.take(&e)

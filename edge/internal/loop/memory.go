@@ -2,11 +2,11 @@ package loop
 
 import (
 	"math"
-	"runtime/metrics"
 	"sync/atomic"
 
 	"github.com/pushd/pushd/edge/internal/admission"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/heap"
 )
 
 // Pressure says how much of a node's [Memory] is in use. Each level adds a measure, so that
@@ -117,9 +117,8 @@ func (m *Memory) refresh() {
 	}
 	limit := m.configured
 	if limit == 0 {
-		sample := []metrics.Sample{{Name: "/gc/gomemlimit:bytes"}} // debug.SetMemoryLimit would stop the world
-		if metrics.Read(sample); sample[0].Value.Uint64() < math.MaxInt64 {
-			limit = int64(sample[0].Value.Uint64() / 2)
+		if goLimit := heap.Limit(); goLimit < math.MaxInt64 {
+			limit = int64(goLimit / 2)
 		}
 	}
 	if m.room != nil {

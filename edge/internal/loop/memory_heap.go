@@ -1,6 +1,8 @@
 package loop
 
-import "runtime/metrics"
+import (
+	"github.com/pushd/pushd/protocol/heap"
+)
 
 const (
 	collectorBytes = 56 << 20 // of Go's limit, but from an eighth to a quarter of it, without which the heap is crowded
@@ -15,14 +17,8 @@ type heapUse struct {
 }
 
 func readHeapUse() heapUse {
-	samples := []metrics.Sample{
-		{Name: "/gc/gomemlimit:bytes"},
-		{Name: "/memory/classes/total:bytes"},
-		{Name: "/memory/classes/heap/released:bytes"},
-		{Name: "/gc/heap/live:bytes"},
-	}
-	metrics.Read(samples)
-	return heapUse{limit: samples[0].Value.Uint64(), held: samples[1].Value.Uint64() - samples[2].Value.Uint64(), live: samples[3].Value.Uint64()}
+	now := heap.Read()
+	return heapUse{limit: now.Limit, held: now.Held, live: now.Live}
 }
 
 func (h heapUse) isCrowded() bool {
@@ -40,9 +36,9 @@ func (h heapUse) isBeyondLimit() bool {
 // several times.
 func (m *Memory) Receive(n, size int) error { return m.receive(n, size, readHeapUse) }
 
-func (m *Memory) receive(n, size int, heap func() heapUse) error {
+func (m *Memory) receive(n, size int, read func() heapUse) error {
 	others := m.bodies.Add(int64(n)) - int64(size)
-	if size > Allowance && m.tight.Load() && others > m.limit.Load()/crowdedShare && heap().isCrowded() {
+	if size > Allowance && m.tight.Load() && others > m.limit.Load()/crowdedShare && read().isCrowded() {
 		return m.Reject("this request body")
 	}
 	return nil

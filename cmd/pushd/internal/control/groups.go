@@ -106,7 +106,7 @@ func (n *Controller) allGroups() []*raftstore.Group {
 func (n *Controller) Leading() map[uint16]uint64 {
 	led := map[uint16]uint64{}
 	for p, r := range n.groups.all() {
-		if parent, ok := broker.SplitterOf(n.broker, p); ok && r.IsLeader() {
+		if parent, ok := n.broker.Splitter(p); ok && r.IsLeader() {
 			led[p] = r.Term() + uint64(len(parent.Splits()))
 		}
 	}
@@ -192,7 +192,7 @@ func (m partitionMachine) Snapshot() (raftstore.Snapshot, error) {
 	return partitionSnapshot{s}, nil
 }
 
-func (m partitionMachine) Verify() { broker.Suspect(m.Partition) }
+func (m partitionMachine) Verify() { m.Partition.Suspect() }
 
 type partitionSnapshot struct{ *broker.PartitionSnapshot }
 

@@ -74,7 +74,7 @@ func (n *Controller) partitionsOf(id string) (list []uint16) {
 
 // stateOf returns the state of this node's replicas of some partitions.
 func (n *Controller) stateOf(partitions []uint16) ceiling.State {
-	return broker.MemoryOf(n.broker).State(func(p uint16) bool { return slices.Contains(partitions, p) })
+	return n.broker.Memory().State(func(p uint16) bool { return slices.Contains(partitions, p) })
 }
 
 // memoryOf returns what is known of a node's memory, and has the node asked again if that is due. A node that is down keeps
@@ -95,7 +95,7 @@ func (d *peerDisks) memoryOf(id string) peerMemory {
 // fullNodes describes, by name, this node if it is full, and the others for which it refuses growth as a leader. Those may be
 // down, or just below their ceilings by their own accounts.
 func (n *Controller) fullNodes() map[string]string {
-	memory := broker.MemoryOf(n.broker)
+	memory := n.broker.Memory()
 	accounts := map[string]ceiling.Account{n.cfg.NodeName: memory.Account()}
 	for _, r := range n.groups.all() {
 		if r.IsLeader() {
@@ -146,7 +146,7 @@ func describeContents(c broker.Contents) string {
 
 // memoryWarnings says, for the status, whether this node has forgotten ids early.
 func (n *Controller) memoryWarnings() []string {
-	window, shortened := broker.MemoryOf(n.broker).Window()
+	window, shortened := n.broker.Memory().Window()
 	if !shortened {
 		return nil
 	}

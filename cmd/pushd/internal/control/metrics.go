@@ -3,7 +3,6 @@ package control
 import (
 	"time"
 
-	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/raftstore"
 	"github.com/pushd/pushd/raftstore/disk"
 )
@@ -112,7 +111,7 @@ func noteAvailability(s *Stats, n *Controller) {
 // noteCapacity adds this node's stored bytes and the progress of a split to its metrics.
 func noteCapacity(s *Stats, n *Controller) {
 	for _, p := range n.groups.ids() {
-		s.StoredBytes += broker.StorageOf(n.broker, p).Bytes
+		s.StoredBytes += n.broker.Storage(p).Bytes
 	}
 	current := n.catalog.Current()
 	if current.SplitUnfinished() {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cluster"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -37,7 +37,7 @@ func (n *Controller) leaveClosedPort(ctx context.Context, g *raftstore.Group, su
 // deposeUncallable replaces a leader that most storage nodes cannot call, unless it hands over promptly. It never learns of
 // the fault if its own calls hang too, as on a path that drops large packets but passes heartbeats.
 func (n *Controller) deposeUncallable(ctx context.Context, others []cluster.Node) {
-	if !broker.Pause(ctx, 2*yieldDrain) {
+	if !sleep.For(ctx, 2*yieldDrain) {
 		return
 	}
 	self := n.dir.NodeID

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cluster"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -68,7 +68,7 @@ type throttleWatch struct {
 func (w *throttleWatch) run(ctx context.Context) {
 	var backlogs map[*raftstore.Group]backlog
 	var retested time.Time
-	for broker.Pause(ctx, untilNextLook()) {
+	for sleep.For(ctx, untilNextLook()) {
 		var late *raftstore.Group
 		backlogs, late = w.look(backlogs)
 		switch {

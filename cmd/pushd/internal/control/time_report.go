@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cmd/pushd/internal/clock"
 	"github.com/pushd/pushd/protocol"
 )
@@ -104,7 +103,7 @@ func (n *Controller) logAhead() (ahead time.Duration) {
 		return 0
 	}
 	for _, p := range n.groups.ids() {
-		ahead = max(ahead, broker.LogTimeOf(n.broker, p).Sub(n.clock.Now()))
+		ahead = max(ahead, n.broker.LogTime(p).Sub(n.clock.Now()))
 	}
 	if ahead <= clock.Tolerance {
 		return 0

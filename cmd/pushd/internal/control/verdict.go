@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cmd/pushd/internal/health"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 const electionLook = time.Second // between the statuses that follow an election
@@ -46,7 +46,7 @@ func (n *Controller) watchElections(ctx context.Context) {
 		}
 		began := time.Now()
 		for health.Of(new(n.status(ctx))).Electing {
-			if n.elections.since.Store(&began); !broker.Pause(ctx, electionLook) {
+			if n.elections.since.Store(&began); !sleep.For(ctx, electionLook) {
 				return
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // Copies erases the retries of erased events. Every node has one, since a node without a key serves erasures too. It is
@@ -33,7 +34,7 @@ func FollowCopies(b *broker.Broker, catalog Catalog) *Copies {
 	c := &Copies{broker: b, catalog: catalog, stop: stop, stopped: make(chan struct{})}
 	go func() {
 		defer close(c.stopped)
-		for broker.Pause(ctx, indexPeriod) {
+		for sleep.For(ctx, indexPeriod) {
 			c.follow(ctx)
 		}
 	}()
@@ -56,7 +57,7 @@ func (c *Copies) follow(ctx context.Context) {
 		for x, done := c.indexOf(info), false; !done && err == nil; {
 			began := time.Now()
 			done, err = x.readMore(ctx, info)
-			broker.Pause(ctx, time.Since(began))
+			sleep.For(ctx, time.Since(began))
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -122,7 +123,7 @@ func (x *retryIndex) read(ctx context.Context, from, upTo uint64, visit func(*br
 		if len(page.Items) == 0 && page.UpToDate {
 			return nil // the rest has expired
 		}
-		if len(page.Items) == 0 && !broker.Pause(ctx, indexRetry) {
+		if len(page.Items) == 0 && !sleep.For(ctx, indexRetry) {
 			return ctx.Err()
 		}
 	}

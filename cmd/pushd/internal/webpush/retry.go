@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -158,7 +157,7 @@ func (s *Service) retry(j *job) verdict {
 // followRemoval reports whether a retry's original was erased or deleted. It erases the retry of an erased one, which
 // [Copies] misses if it is stored at the same time. A deletion erases nothing, because that would end rollback.
 func (s *Service) followRemoval(j *job, p *pending) (removed bool, err error) {
-	removal, err := broker.RemovalOf(j.starting, s.o.Broker, p.topic, p.epoch, p.offset)
+	removal, err := s.o.Broker.RemovalOf(j.starting, p.topic, p.epoch, p.offset)
 	if removal.Erased {
 		err = s.o.Broker.EraseEvents(j.starting, j.event.Topic, j.event.Epoch, []uint64{j.event.Offset})
 	}
@@ -169,7 +168,7 @@ func (s *Service) followRemoval(j *job, p *pending) (removed bool, err error) {
 func (s *Service) wasRemoved(j *job, m *message) bool {
 	ctx, cancel := context.WithTimeout(j.settling, otherPatience)
 	defer cancel()
-	removal, _ := broker.RemovalOf(ctx, s.o.Broker, m.topic, m.epoch, m.offset) // in doubt, the message must not be lost
+	removal, _ := s.o.Broker.RemovalOf(ctx, m.topic, m.epoch, m.offset) // in doubt, the message must not be lost
 	return removal.Erased || removal.Deleted
 }
 

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/auth"
 	"github.com/pushd/pushd/protocol"
@@ -141,7 +140,7 @@ func (s *Service) checkEndpoint(text string) (endpoint, error) {
 	if err != nil {
 		return at, err
 	}
-	if err := webhook.CheckURL(s.o.Webhooks, text); err != nil {
+	if err := s.o.Webhooks.CheckURL(text); err != nil {
 		return at, errors.New("endpoint: " + strings.TrimPrefix(api.ErrorOf(err).Detail, "url: "))
 	}
 	return at, nil

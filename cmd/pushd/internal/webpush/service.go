@@ -13,6 +13,7 @@ import (
 	"github.com/pushd/pushd/broker/webhook"
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 // Catalog is this node's view of the cluster's catalog.
@@ -58,7 +59,7 @@ type Service struct {
 // Start starts the workers. They wait until their consumers exist.
 func Start(o Options) *Service {
 	s := &Service{
-		o: o, consumers: webhook.ConsumersOf(o.Webhooks), transport: webhook.TransportOf(o.Webhooks), devices: deviceStore{o.Broker},
+		o: o, consumers: o.Webhooks.Consumers(), transport: o.Webhooks.Transport(), devices: deviceStore{o.Broker},
 		services: newPushServices(), tally: newTally(o.Hosts.providers(), o.Log), preparing: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
 	var run stages
@@ -123,7 +124,7 @@ func (s *Service) Status() Status {
 // persist repeats a step while its error is temporary, until ctx ends. It returns the last error.
 func persist(ctx context.Context, step func() error) error {
 	for pause := 2 * time.Millisecond; ; pause = min(2*pause, idlePause) {
-		if err := step(); err == nil || !isTemporary(err) || !broker.Pause(ctx, pause/2+rand.N(pause)) {
+		if err := step(); err == nil || !isTemporary(err) || !sleep.For(ctx, pause/2+rand.N(pause)) {
 			return err
 		}
 	}

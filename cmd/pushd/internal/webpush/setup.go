@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/retention"
+	"github.com/pushd/pushd/protocol/sleep"
 )
 
 const (
@@ -50,7 +50,7 @@ func (s *Service) lacksConsumer() bool {
 
 // keepPrepared creates what Web Push needs as soon as it is used, and again if an operator removes some of it.
 func (s *Service) keepPrepared(ctx context.Context) {
-	for pause, advised := idlePause, false; broker.Pause(ctx, pause); {
+	for pause, advised := idlePause, false; sleep.For(ctx, pause); {
 		lacks := s.lacksConsumer()
 		if lacks && !advised {
 			s.o.Log.Warn(noConsumer)

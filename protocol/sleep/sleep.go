@@ -1,3 +1,4 @@
+// Package sleep waits for a duration or the end of a context.
 package sleep
 
 import (
@@ -7,7 +8,7 @@ import (
 
 // For waits for d. It returns false if ctx has ended.
 func For(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
+	if d <= 0 { // in a synctest bubble, concurrent timers that are already due crash Go's race detector
 		return ctx.Err() == nil
 	}
 	t := time.NewTimer(d)

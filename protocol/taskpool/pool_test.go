@@ -1,4 +1,4 @@
-package peer
+package taskpool
 
 import (
 	"sync/atomic"
@@ -9,7 +9,7 @@ import (
 
 func TestWorkersRunTasksAtOnceAndFewStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p workerPool
+		var p Pool
 		defer p.Close()
 		for _, n := range []int{1, 1, 3 * maxIdleWorkers, 1} {
 			var done atomic.Int64
@@ -28,7 +28,7 @@ func TestWorkersRunTasksAtOnceAndFewStay(t *testing.T) {
 
 func TestClosingTheWorkersWaitsForTasksAndRefusesNewOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p workerPool
+		var p Pool
 		started := true
 		p.Go(func() {
 			time.Sleep(time.Second)

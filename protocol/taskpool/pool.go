@@ -1,13 +1,14 @@
-package broker
+// Package taskpool runs short tasks on goroutines that it reuses.
+package taskpool
 
 import "sync"
 
 // maxIdleWorkers is the number of goroutines that a pool keeps between tasks.
 const maxIdleWorkers = 8
 
-// workerPool runs any number of tasks at once, and reuses their goroutines: a new goroutine copies its stack each time
+// Pool runs any number of tasks at once, and reuses their goroutines: a new goroutine copies its stack each time
 // the stack doubles, which costs more than a short task itself. The zero value is ready to use.
-type workerPool struct {
+type Pool struct {
 	running sync.WaitGroup
 
 	mu     sync.Mutex    // guards what follows
@@ -16,7 +17,7 @@ type workerPool struct {
 }
 
 // Go starts a task and never blocks. After Close it returns false and does not run the task.
-func (p *workerPool) Go(task func()) bool {
+func (p *Pool) Go(task func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -35,7 +36,7 @@ func (p *workerPool) Go(task func()) bool {
 }
 
 // Close waits for the running tasks.
-func (p *workerPool) Close() {
+func (p *Pool) Close() {
 	p.mu.Lock()
 	for _, next := range p.idle {
 		close(next)
@@ -45,7 +46,7 @@ func (p *workerPool) Close() {
 	p.running.Wait()
 }
 
-func (p *workerPool) work(next chan func()) {
+func (p *Pool) work(next chan func()) {
 	for task := range next {
 		if task(); !p.keep(next) {
 			return
@@ -54,7 +55,7 @@ func (p *workerPool) work(next chan func()) {
 }
 
 // keep offers a goroutine for another task, and reports whether the pool wants it.
-func (p *workerPool) keep(next chan func()) bool {
+func (p *Pool) keep(next chan func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || len(p.idle) == maxIdleWorkers {
