@@ -49,8 +49,14 @@ func createOutbox(t testing.TB, database, table string) *pgx.Conn {
 type relayProcess struct{ *harness.Process }
 
 func startRelay(t testing.TB, servers string, args ...string) relayProcess {
+	return startRelayWith(t, nil, servers, args...)
+}
+
+// startRelayWith is [startRelay] with additional environment variables.
+func startRelayWith(t testing.TB, env []string, servers string, args ...string) relayProcess {
 	p := &harness.Process{T: t, Name: "relay", Client: harness.FreeAddr(t), Stderr: &harness.TailBuffer{}}
 	p.Cmd = exec.Command(harness.Binary, append([]string{"relay", "postgres", "--server", servers, "--metrics-addr", p.Client}, args...)...)
+	p.Cmd.Env = append(p.Cmd.Environ(), env...)
 	p.Cmd.Stdout, p.Cmd.Stderr = p.Stderr, p.Stderr
 	p.Launch()
 	t.Cleanup(func() {

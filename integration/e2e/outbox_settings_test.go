@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"crypto/tls"
+	"encoding/pem"
 	"io"
 	"net"
 	"net/http/httptest"
@@ -36,14 +37,21 @@ func (s *outboxSite) testRejectedConnections(t *testing.T) {
 		t.Errorf("got %s, want only the real cause", misspelled.Stderr)
 	}
 	startRelay(t, s.servers, "--database", strings.Replace(s.db.URL, "app:", "app.", 1)).WantExit("authentication failed") // its cleanup looks for the password
-	startRelay(t, s.servers, "--database", "postgres://app@"+untrustedDatabase(t)+"/d?sslmode=verify-full").WantExit("certificate")
+	addr, authority := untrustedDatabase(t)
+	startRelay(t, s.servers, "--database", "postgres://app@"+addr+"/d?sslmode=verify-full").WantExit("certificate")
+	otherHost := "postgres://app@other.test:" + addr[strings.LastIndex(addr, ":")+1:] + "/d?hostaddr=127.0.0.1&sslmode=verify-ca"
+	startRelayWith(t, []string{"SSL_CERT_FILE=" + authority}, s.servers, "--database", otherHost).WantExit("verifies the host name")
+	startRelay(t, s.servers, "--database", otherHost+"&sslrootcert="+authority).awaitMetric("errors_total", 2) // only the login fails
 	startRelay(t, s.servers, "--database", "postgres://app@"+harness.FreeAddr(t)+"/d").awaitMetric("errors_total", 2)
 }
 
-// untrustedDatabase accepts PostgreSQL's request for TLS with a certificate of an unknown authority.
-func untrustedDatabase(t *testing.T) (addr string) {
+// untrustedDatabase accepts PostgreSQL's request for TLS with a certificate of an unknown authority, and then closes
+// the connection. It also returns the authority's PEM file.
+func untrustedDatabase(t *testing.T) (addr, authority string) {
 	web := httptest.NewTLSServer(nil)
 	web.Close()
+	authority = filepath.Join(t.TempDir(), "ca.crt")
+	harness.WriteFile(t, authority, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw})))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +65,7 @@ func untrustedDatabase(t *testing.T) (addr string) {
 			_ = conn.Close()
 		}
 	}()
-	return l.Addr().String()
+	return l.Addr().String(), authority
 }
 
 func (s *outboxSite) testRotatedPassword(t *testing.T) {
