@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -29,6 +30,7 @@ func TestTheOutboxRelay(t *testing.T) {
 	s := newOutboxSite(t)
 	t.Run("marks bad rows and continues", s.testBadRows)
 	t.Run("publishes a row that commits late", s.testLateCommit)
+	t.Run("publishes a change of a row that it has read", s.testChangedRow)
 	t.Run("reads other encodings", s.testEncodings)
 	t.Run("keeps rows while refused", s.testRefusal)
 	t.Run("passes forbidden rows and retries them in order", s.testPermissions)
@@ -102,6 +104,45 @@ func (s *outboxSite) testLateCommit(t *testing.T) {
 	postgres.Exec(t, fast, `TRUNCATE late RESTART IDENTITY; INSERT INTO late (topic, data) VALUES ('late', '3')`)
 	r.awaitMetric("published_total", 3)
 	s.wantData(t, "late", "2", "1", "3")
+}
+
+// testChangedRow replaces a pending row between its publish and its delete.
+func (s *outboxSite) testChangedRow(t *testing.T) {
+	conn, writer := createOutbox(t, s.db.URL, "latest"), postgres.Connect(t, s.db.URL)
+	const upsert = `INSERT INTO latest (k, topic, data) VALUES ($1, 'latest', $2) ON CONFLICT (k) DO UPDATE SET data = excluded.data, id = excluded.id`
+	postgres.Exec(t, conn, `ALTER TABLE latest ADD k text UNIQUE`)
+	postgres.Exec(t, conn, upsert, "a", "1")
+	faults, published, resume := make(chan func(), 1), make(chan struct{}), make(chan struct{})
+	release := sync.OnceFunc(func() { close(resume) })
+	defer release()
+	faults <- func() {
+		close(published)
+		<-resume
+	}
+	r := startRelay(t, s.afterPublish(t, faults), "--database", s.db.URL, "--table", "latest")
+	select {
+	case <-published:
+	case <-time.After(harness.ReadyWithin):
+		t.Fatal("the relay publishes nothing")
+	}
+	postgres.Exec(t, conn, upsert, "b", "2") // an insert does not wait
+	changed, pid := make(chan error, 1), writer.PgConn().PID()
+	go func() {
+		_, err := writer.Exec(t.Context(), upsert, "a", "3")
+		changed <- err
+	}()
+	r.Wait("the change to commit or to wait", func() error {
+		if len(changed) == 0 && !postgres.QueryValue[bool](t, conn, `SELECT cardinality(pg_blocking_pids($1)) > 0`, pid) {
+			return errors.New("it is running")
+		}
+		return nil
+	})
+	release()
+	if err := <-changed; err != nil {
+		t.Fatal(err)
+	}
+	r.awaitMetric("published_total", 3)
+	s.wantData(t, "latest", "1", "2", "3")
 }
 
 func (s *outboxSite) testEncodings(t *testing.T) {

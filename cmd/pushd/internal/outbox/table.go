@@ -110,12 +110,13 @@ func (s *session) begin(ctx context.Context, of *scan, timeout time.Duration) (l
 	return string(first[0]) == "t", time.Now().Add(-max(age, 0)), nil
 }
 
+// readSQL locks the rows, because commit would delete a change that the application made to one in the meantime.
 const readSQL = `SELECT seq, size, id, CASE WHEN fits THEN topic END, CASE WHEN fits THEN type END,
   CASE WHEN fits THEN headers END, CASE WHEN fits THEN data END
 FROM (SELECT *, size <= %[2]d AS fits, sum(least(size, %[2]d)) OVER (ORDER BY seq ROWS UNBOUNDED PRECEDING) - least(size, %[2]d) AS earlier
   FROM (SELECT seq, id, topic, type, headers, data,
       coalesce(octet_length(data::text), 0)::bigint + octet_length(concat(topic, type, headers)) AS size
-    FROM %[1]s WHERE %[5]s ORDER BY seq LIMIT %[3]d) pending) measured
+    FROM %[1]s WHERE %[5]s ORDER BY seq LIMIT %[3]d FOR UPDATE) pending) measured
 WHERE earlier < %[4]d ORDER BY seq`
 
 // read returns the next rows of a scan. more reports whether a limit was reached.
@@ -125,7 +126,7 @@ func (s *session) read(ctx context.Context, of *scan) (list []row, more bool, er
 
 // readEach is read after a content error. It reads row by row, and rejects those that PostgreSQL cannot return.
 func (s *session) readEach(ctx context.Context, of *scan) (list []row, more bool, err error) {
-	found, _ := s.conn.Query(ctx, fmt.Sprintf(`SELECT seq FROM %s WHERE %s ORDER BY seq LIMIT %d`, s.table, of.reads(), maxCheckedRows))
+	found, _ := s.conn.Query(ctx, fmt.Sprintf(`SELECT seq FROM %s WHERE %s ORDER BY seq LIMIT %d FOR UPDATE`, s.table, of.reads(), maxCheckedRows))
 	numbers, err := pgx.CollectRows(found, pgx.RowTo[int64]) // includes the error of Query
 	if err == nil {
 		_, err = s.conn.Exec(ctx, "SAVEPOINT unread")
