@@ -26,7 +26,7 @@ func TestEveryWayOfPublishingHandlesAFullTopic(t *testing.T) {
 	t.Parallel()
 	harness.NotShort(t)
 	file := filepath.Join(t.TempDir(), "sources.yaml")
-	harness.WriteFile(t, file, "- &all {name: jobs, topic: jobs.source, scheme: token, header: X-Token, id_header: X-Id, secrets: ["+inboundToken+"]}\n- {<<: *all, name: brief, topic: brief}\n")
+	harness.WriteFile(t, file, "- &all {name: jobs, topic: jobs.source, scheme: token, header: X-Token, id_header: X-Id, secrets: ["+inboundToken+"]}\n- {<<: *all, name: brief, topic: brief}\n- {<<: *all, name: shop, topic: shop}\n")
 	args := []string{"--sources-file", file, "--pusher-app", "app:app-key:app-secret"}
 	full := harness.StartNode(t, "full", args...)
 	edge := harness.StartNode(t, "edge", append([]string{"join", full.Gossip, "--role", "edge"}, args...)...)
@@ -50,6 +50,7 @@ func TestEveryWayOfPublishingHandlesAFullTopic(t *testing.T) {
 		t.Errorf("got %v, want 6 refusals with backlog_full", strings.SplitN(metrics[strings.Index(metrics, "pushd_refusals"):], "\n", 8)[:7])
 	}
 	storesResendOnce(t, full, edge)
+	storesEachBodyOnce(t, full, edge)
 	keepsProducersOrder(t, edge)
 }
 
@@ -113,6 +114,24 @@ func storesResendOnce(t *testing.T, full, edge *harness.Process) {
 		if got := edge.Store("brief", "displaces it").Offset; got != uint64(2*round+2) {
 			t.Errorf("got offset %d after delivery %d, want one stored copy of each", got, round+1)
 		}
+	}
+}
+
+// storesEachBodyOnce repeats an id with other bodies, while the first event falls far behind.
+func storesEachBodyOnce(t *testing.T, full, edge *harness.Process) {
+	deliver := func(p *harness.Process, body string) string {
+		return postTo(p, "/v1/sources/shop", body, "X-Token", inboundToken, "X-Id", "7")
+	}
+	wantFit(t, "the first body", deliver(edge, "one"), `200 {"duplicate":false,"id":"shop/7"}`)
+	wantFit(t, "the second body", deliver(edge, "two"), `200 {"duplicate":false,"id":"shop/7/…"}`)
+	for range 3 {
+		batch := "[" + strings.Repeat(`{"topic":"shop","data":1},`, 999) + `{"topic":"shop","data":1}]`
+		wantFit(t, "other events", postTo(full, "/v1/events", batch), "20…")
+	}
+	wantFit(t, "the third body", deliver(edge, "three"), `200 {"duplicate":false,"id":"shop/7/…"}`)
+	for _, p := range []*harness.Process{full, edge} {
+		wantFit(t, "a retry of the first", deliver(p, "one"), `200 {"duplicate":true,"id":"shop/7"}`)
+		wantFit(t, "a retry of the second", deliver(p, "two"), `200 {"duplicate":true,"id":"shop/7/…"}`)
 	}
 }
 

@@ -20,6 +20,7 @@ type claim struct {
 	signed     string
 	credential string // as it was sent, if it is valid forever
 	id, kind   string
+	signedID   bool // the signature covers the id
 	fields     bodyFields
 }
 
@@ -38,7 +39,7 @@ func readGitHub(_ *Source, r *http.Request, now time.Time) (claim, error) {
 }
 
 func readStripe(_ *Source, r *http.Request, now time.Time) (claim, error) {
-	c, sent := claim{fields: bodyFields{id: "id", kind: "type"}}, ""
+	c, sent := claim{signedID: true, fields: bodyFields{id: "id", kind: "type"}}, ""
 	for part := range strings.SplitSeq(r.Header.Get("Stripe-Signature"), ",") {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(part), "="); name {
 		case "t":
@@ -57,7 +58,7 @@ func readStandard(_ *Source, r *http.Request, now time.Time) (claim, error) {
 		family = "svix-"
 	}
 	id, sent := r.Header.Get(family+"id"), r.Header.Get(family+"timestamp")
-	c := claim{signed: id + "." + sent + ".", id: id, fields: bodyFields{kind: "type"}}
+	c := claim{signed: id + "." + sent + ".", id: id, signedID: true, fields: bodyFields{kind: "type"}}
 	for part := range strings.FieldsSeq(r.Header.Get(family + "signature")) {
 		if value, ok := strings.CutPrefix(part, "v1,"); ok {
 			c.add(decodeBase64(value))

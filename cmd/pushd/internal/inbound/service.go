@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/protocol"
 )
@@ -25,8 +26,10 @@ var results = []string{"stored", "duplicate", "bad_signature", "too_large", "fai
 // Service serves the sources of a node. The zero value has none.
 type Service struct {
 	Log *slog.Logger
-	// Topic describes a topic, to tell whether the original of a duplicate is retained. nil assumes that it is.
+	// Topic describes a topic, to tell whether the original of a duplicate is retained.
 	Topic func(ctx context.Context, name string) (protocol.TopicInfo, error)
+	// EventAt reads that original, to tell whether it has the same body.
+	EventAt func(ctx context.Context, topic string, offset uint64) (*broker.Record, error)
 
 	mu      sync.Mutex // guards what follows
 	sources map[string]*Source
@@ -181,7 +184,7 @@ func (s *Service) receive(w http.ResponseWriter, r *http.Request, p *api.Publish
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), storeTimeout) // a provider that hangs up may not retry
 	defer cancel()
-	done, err := s.store(ctx, p.Broker, source, publish.Event)
+	done, err := s.store(ctx, p.Broker, source, publish.Event, c.signedID)
 	if err != nil {
 		return none, errorForProvider(err)
 	}
