@@ -1,8 +1,6 @@
 package delivery
 
 import (
-	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -50,32 +48,13 @@ func (b *deadLetters) letterOf(stored *broker.Record, previous uint64) protocol.
 		e.ID += "." + b.series
 		list = append(list, protocol.Header{Name: deadPrefix + "previous", Value: strconv.FormatUint(previous, 10)})
 	}
-	own := ownHeaders(e.Headers)
-	room := protocol.MaxHeaderBytes - headerBytes(list) - headerBytes(own) - len(deadPrefix+"error")
-	room = min(max(room, minDeadError), protocol.MaxNackErrorBytes) // a redelivery needs the event's own headers
-	list = append(list, protocol.Header{Name: deadPrefix + "error", Value: oneLine(b.errorOf(stored), room)})
-	size := headerBytes(list)
-	for _, h := range own {
-		if size += len(h.Name) + len(h.Value); size > protocol.MaxHeaderBytes || len(list) >= protocol.MaxHeaders {
-			break
-		}
-		list = append(list, h)
+	list = append(list, protocol.Header{Name: deadPrefix + "error", Value: oneLine(b.errorOf(stored), protocol.MaxNackErrorBytes)})
+	own := e.Headers
+	if reportsFailures(failed.Topic) { // the letter describes only the latest failure
+		own = ownHeaders(own)
 	}
-	slices.SortStableFunc(list, func(a, b protocol.Header) int { return cmp.Compare(a.Name, b.Name) })
-	e.Headers = list
+	e.Headers = withOwnHeaders(list, own)
 	return e
-}
-
-func headerBytes(list []protocol.Header) (size int) {
-	for _, h := range list {
-		size += len(h.Name) + len(h.Value)
-	}
-	return size
-}
-
-// ownHeaders returns the headers that are not those of a dead letter.
-func ownHeaders(list []protocol.Header) []protocol.Header {
-	return slices.DeleteFunc(slices.Clone(list), func(h protocol.Header) bool { return strings.HasPrefix(h.Name, deadPrefix) })
 }
 
 func deadHeader(letter *broker.Record, name string) string {
