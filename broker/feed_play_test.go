@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pushd/pushd/broker/brokertest"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -44,6 +45,7 @@ type playNode struct {
 
 // playLog is a node's replica of one partition's log. A follower applies entries only when the play says so.
 type playLog struct {
+	brokertest.SoleLog
 	node      *playNode
 	partition int
 }
@@ -68,15 +70,14 @@ func (l playLog) IsLeader() bool {
 	return int(l.node.play.leader.Load()) == l.node.id
 }
 
-func (l playLog) Current() bool   { return true }
-func (l playLog) Writable() error { return nil }
-
 func (l playLog) Established(context.Context) error {
 	if !l.IsLeader() {
 		return ErrNotLeader
 	}
 	return nil
 }
+
+func (l playLog) Confirm(ctx context.Context) error { return l.Established(ctx) }
 
 // catchUp applies at most n more entries. play.mu is held.
 func (n *playNode) catchUp(partition, most int) (result any) {
@@ -124,7 +125,7 @@ func newPlay(t *testing.T, seed uint64) *play {
 		n := &playNode{play: p, id: id, broker: b}
 		for partition := range c.Partitions {
 			b.ensureReplica(uint16(partition))
-			b.OpenPartition(uint16(partition), playLog{n, partition})
+			b.OpenPartition(uint16(partition), playLog{node: n, partition: partition})
 		}
 		p.nodes, p.link.nodes[name] = append(p.nodes, n), b
 		p.link.up[name], p.link.down[name] = context.WithCancel(context.Background())

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker/brokertest"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/internal/catalogtest"
 	"github.com/pushd/pushd/broker/internal/replica"
@@ -19,6 +20,7 @@ import (
 
 // memoryLog is a log of one replica: what is proposed is applied.
 type memoryLog struct {
+	brokertest.SoleLog
 	complete  atomic.Bool
 	mu        sync.Mutex // guards what follows
 	partition *replica.Replica
@@ -42,8 +44,6 @@ func (l *memoryLog) Propose(_ context.Context, entry []byte) (any, error) {
 
 func (l *memoryLog) Leader() (string, bool) { return "self", !l.down.Load() }
 func (l *memoryLog) IsLeader() bool         { return !l.down.Load() }
-func (l *memoryLog) Current() bool          { return true }
-func (l *memoryLog) Writable() error        { return nil }
 
 func (l *memoryLog) Established(context.Context) error {
 	if l.down.Load() {
@@ -329,6 +329,9 @@ func (w *directPeers) Call(ctx context.Context, node string, method uint8, req [
 	}
 	return answer, err
 }
+
+func (w *directPeers) HurryBroadcasts()          {}
+func (w *directPeers) BroadcastsDropped() uint64 { return 0 }
 
 func (w *directPeers) Broadcast(method uint8, req []byte) {
 	if !w.cut.Load() {

@@ -19,12 +19,12 @@ func (b *batcher) awaitHandOver(ctx context.Context, err error) error {
 	if err == nil || protocol.CodeOf(err) != protocol.DiskFull {
 		return err
 	}
-	log, ok := b.log.(QuorumDiskLog)
-	if !ok {
+	log, disk := b.log, b.log.Disk()
+	if disk == nil {
 		return err
 	}
 	for began := time.Now(); log.IsLeader() && log.Writable() != nil; {
-		free, minimum := log.QuorumSpace() // both are zero until the other disks are known
+		free, minimum := disk.QuorumSpace() // both are zero until the other disks are known
 		late := time.Since(began) >= handOverPatience
 		if free < minimum+minimum/10 || late && minimum == 0 {
 			return err

@@ -8,21 +8,8 @@ import (
 	"github.com/pushd/pushd/protocol/sleep"
 )
 
-// DiskLog is a [Log] whose disk space the broker manages. With any other log, deleted events are not erased, and
-// compacted segments stay until the log takes a snapshot by itself. If it has the method ErasedBefore() time.Time, which
-// returns a time before which all calls of Erase have had their effect, [Stats.OldestUnerased] includes the log.
-type DiskLog interface {
-	Log
-	// Snapshot takes a snapshot of the partition and returns when it is committed. The error of a closed log is
-	// [fs.ErrClosed].
-	Snapshot() error
-	// Space returns the free bytes, and the minimum below which events are rejected. Both are 0 if unknown.
-	Space() (free, minimum int64)
-	// Shrink starts to free the space of entries that are no longer needed.
-	Shrink()
-	// Erase starts to remove every copy of the entries that the last snapshot covers.
-	Erase()
-}
+// Disk is the part of a [Log] that shares the disk with the segments.
+type Disk = replica.Disk
 
 // reclaim runs the reclaimers of all replicas until the broker closes. They take turns, one segment each, so that only
 // one copy at a time needs disk space.
@@ -37,12 +24,12 @@ func (b *Broker) reclaim() {
 			if reclaimers[p] == nil {
 				reclaimers[p] = replica.NewReclaimer(p, b.options.RewriteRate, b.options.Log)
 			}
-			switch log := b.logOf(p.ID()).(type) {
-			case nil: // the replica is being opened or removed
-			case DiskLog:
-				more = reclaimers[p].Turn(b.running, log) || more
-			default:
+			switch log := b.logOf(p.ID()); {
+			case log == nil: // the replica is being opened or removed
+			case log.Disk() == nil:
 				reclaimers[p].Tidy()
+			default:
+				more = reclaimers[p].Turn(b.running, log.Disk()) || more
 			}
 		}
 	}

@@ -15,23 +15,13 @@ const measureRest = 20
 // measurePatience is how long publishes wait for a new leader's first measurement.
 const measurePatience = 250 * time.Millisecond
 
-// QuorumDiskLog is a [DiskLog] that knows the disks of the other replicas. With any other, the local disk stands for all.
-type QuorumDiskLog interface {
-	DiskLog
-	// QuorumSpace is Space for the fullest disk of the quorum that has the most room. It does not block.
-	QuorumSpace() (free, minimum int64)
-}
-
 // noteSpace updates the free space on which a partition's backlogs depend.
 func noteSpace(p *replica.Replica, log Log) {
 	if !p.Policies().Holds() {
 		return
 	}
-	switch log := log.(type) {
-	case QuorumDiskLog:
-		p.NoteSpace(log.QuorumSpace())
-	case DiskLog:
-		p.NoteSpace(log.Space())
+	if disk := log.Disk(); disk != nil {
+		p.NoteSpace(disk.QuorumSpace())
 	}
 }
 

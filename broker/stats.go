@@ -27,8 +27,8 @@ func (b *Broker) Stats() Stats {
 	s := Stats{Erased: b.erased.Load()}
 	s.Damaged, s.Repaired = b.repairs.Counts()
 	s.Filtered, s.BackwardPages, s.DroppedForSubscribers = b.hub.Counts()
-	if peers, ok := b.options.Peers.(interface{ BroadcastsDropped() uint64 }); ok {
-		s.DroppedForPeers = peers.BroadcastsDropped()
+	if b.options.Peers != nil {
+		s.DroppedForPeers = b.options.Peers.BroadcastsDropped()
 	}
 	for _, p := range b.replicas() {
 		s.OldestUnerased = max(s.OldestUnerased, p.OldestUnerased())

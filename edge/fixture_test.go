@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/brokertest"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/internal/edgetest"
@@ -28,6 +29,7 @@ const deadline = time.Minute
 
 // memoryLog is a log with one replica: proposed entries are applied at once.
 type memoryLog struct {
+	brokertest.SoleLog
 	mu        sync.Mutex // guards what follows
 	partition *broker.Partition
 	index     uint64
@@ -39,14 +41,6 @@ func (l *memoryLog) Propose(_ context.Context, entry []byte) (any, error) {
 	l.index++
 	return l.partition.Apply(l.index, entry), nil
 }
-
-func (*memoryLog) Leader() (string, bool) { return "self", true }
-func (*memoryLog) IsLeader() bool         { return true }
-func (*memoryLog) Current() bool          { return true }
-
-func (*memoryLog) Established(context.Context) error { return nil }
-
-func (*memoryLog) Writable() error { return nil }
 
 // site is a server on a real socket, with a real broker of one node.
 type site struct {
@@ -85,7 +79,7 @@ func (w *watched) Close() {
 // presenceOff refuses presence, as a policy can do.
 type presenceOff struct{}
 
-func (presenceOff) Join(context.Context, []string, string, []byte, func(*wire.PresenceChange)) ([]api.Attendance, []protocol.PresenceList, error) {
+func (presenceOff) Enter(context.Context, api.Entry) ([]api.Attendance, []protocol.PresenceList, error) {
 	return nil, nil, protocol.PresenceOff.Errorf("presence is off here")
 }
 
@@ -95,6 +89,15 @@ func (presenceOff) List(context.Context, string, string, int) (protocol.Presence
 
 func (presenceOff) Count(context.Context, string) (int, error) {
 	return 0, protocol.PresenceOff.Errorf("presence is off here")
+}
+
+func (presenceOff) UnconnectedBytes() int64 { return 0 }
+
+// storedTopics takes only the topics with stored events for active.
+type storedTopics struct{ *broker.Broker }
+
+func (b storedTopics) ActiveTopics(ctx context.Context, prefix, after string, limit int) (protocol.TopicList, error) {
+	return b.Topics(ctx, prefix, after, limit)
 }
 
 func newSite(t testing.TB, change ...func(*Options)) *site {
@@ -116,7 +119,7 @@ func newSiteWithTail(t testing.TB, tailBytes int, serve func(testing.TB, *Server
 	for id := range 4 {
 		b.OpenPartition(uint16(id), &memoryLog{partition: b.Partition(uint16(id))})
 	}
-	o := Options{Broker: b, Presence: presenceOff{}, Limits: Limits{EventBytes: 64 << 10}, HTTP2Fallback: http2Fallback, noEpoll: noEpoll}
+	o := Options{Broker: b, Topics: storedTopics{b}, Presence: presenceOff{}, Limits: Limits{EventBytes: 64 << 10}, HTTP2Fallback: http2Fallback, noEpoll: noEpoll}
 	for _, f := range change {
 		f(&o)
 	}

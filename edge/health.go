@@ -20,13 +20,11 @@ func livez(w http.ResponseWriter, _ *http.Request) error {
 // lists everything that is missing, one line each.
 func (s *Server) readyz(w http.ResponseWriter, r *http.Request) error {
 	var missing error
-	switch probed, ok := s.options.Health.(ProbedHealth); {
+	switch {
 	case s.draining.Err() != nil:
 		missing = session.ErrDraining()
-	case ok:
-		missing = probed.ReadyFor(r)
 	case s.options.Health != nil:
-		missing = s.options.Health.Ready()
+		missing = s.options.Health.ReadyFor(r)
 	}
 	// An unavailable issuer affects every node alike, so it must not take nodes out of
 	// the load balancer: API keys and other tokens still work.

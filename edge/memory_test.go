@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -104,10 +103,9 @@ func TestTheDefaultBudgetFollowsTheRuntimesLimit(t *testing.T) {
 // lingeringMembers is a presence whose members hold most of a small budget.
 type lingeringMembers struct {
 	presenceOff
-	api.Rooms
 }
 
-func (lingeringMembers) LingeringBytes() int64 { return minClientMemory / 3 * 2 }
+func (lingeringMembers) UnconnectedBytes() int64 { return minClientMemory / 3 * 2 }
 
 func TestMembersInTheirGracePeriodCountAgainstTheBudget(t *testing.T) {
 	s, topics := newSite(t, smallBudget, func(o *Options) { o.Presence = lingeringMembers{} }), ""

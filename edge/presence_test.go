@@ -34,14 +34,14 @@ func (h *testPresence) setMembers(list ...protocol.Member) {
 	h.list = list
 }
 
-func (h *testPresence) Join(_ context.Context, topics []string, id string, info []byte, tell func(*wire.PresenceChange)) (attendances []api.Attendance, lists []protocol.PresenceList, _ error) {
-	if slices.Contains(topics, "off") {
+func (h *testPresence) Enter(_ context.Context, e api.Entry) (attendances []api.Attendance, lists []protocol.PresenceList, _ error) {
+	if slices.Contains(e.Topics, "off") {
 		return nil, nil, protocol.PresenceOff.Errorf("presence is off here")
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, topic := range topics {
-		s, list := h.join(topic, id, info, tell)
+	for _, topic := range e.Topics {
+		s, list := h.join(topic, e.ID, e.Info, e.Tell)
 		attendances, lists = append(attendances, s), append(lists, list)
 	}
 	return attendances, lists, nil
@@ -69,6 +69,8 @@ func (h *testPresence) Count(context.Context, string) (int, error) {
 	defer h.mu.Unlock()
 	return len(h.list), nil
 }
+
+func (h *testPresence) UnconnectedBytes() int64 { return 0 }
 
 func (h *testPresence) tell(c *wire.PresenceChange) {
 	h.mu.Lock()
@@ -98,6 +100,15 @@ type testAttendance struct {
 
 func (s testAttendance) Update(info []byte) {
 	s.presence.log <- fmt.Sprintf("update %s %s%s", s.topic, s.id, info)
+}
+
+func (s testAttendance) SetStatus(status []byte) {
+	s.presence.log <- fmt.Sprintf("status %s %s%s", s.topic, s.id, status)
+}
+
+func (s testAttendance) Resync() {
+	list, _ := s.presence.List(context.Background(), s.topic, "", protocol.MaxPageMembers)
+	s.presence.tell(wire.PresenceReset(list))
 }
 
 func (s testAttendance) Leave(grace time.Duration) {

@@ -116,8 +116,12 @@ type oneNode struct{ err error }
 func (oneNode) Status(context.Context) protocol.ClusterStatus {
 	return protocol.ClusterStatus{ClusterID: "c1", Nodes: []protocol.NodeStatus{{Name: "n1", State: "alive"}}}
 }
-func (n oneNode) Ready() error   { return n.err }
-func (n oneNode) Started() error { return n.err }
+func (n oneNode) ReadyFor(*http.Request) error { return n.err }
+func (n oneNode) Started() error               { return n.err }
+
+func (oneNode) Split(context.Context, protocol.SplitRequest) (protocol.SplitResult, error) {
+	return protocol.SplitResult{}, nil
+}
 
 func (oneNode) Change(_ context.Context, c protocol.ClusterChange) (protocol.ClusterChanged, error) {
 	if c.Node == "n9" {

@@ -120,9 +120,8 @@ func TestAStreamBeginsWhenItsNodeHasJoined(t *testing.T) {
 	})
 }
 
-// unsteadyClock is a broker that knows the cluster's time only at some calls.
+// unsteadyClock knows the cluster's time only at some calls.
 type unsteadyClock struct {
-	joining
 	unknownAt uint64 // a bit for each call
 	calls     atomic.Uint64
 }
@@ -139,7 +138,7 @@ func TestAStreamStartsAtItsArrivalWheneverItsNodeLearnsTheTime(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began, r := time.Now(), &lateReader{}
 			r.move("C1")
-			openLate(t, &unsteadyClock{unknownAt: unknownAt}, r).first()
+			openLateWith(t, Options{Broker: joining{}, Clock: (&unsteadyClock{unknownAt: unknownAt}).ClusterTime}, r).first()
 			if start := r.starts[0]; start.Kind != wire.StartTime || !start.Time.Equal(began) {
 				t.Errorf("unknown at calls %b: got start %+v, want the time of arrival", unknownAt, start)
 			}
@@ -152,7 +151,7 @@ func TestAStreamThatTimesOutGetsNoCursorAfterItsArrival(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			arrival := "id: @" + time.Now().Format(time.RFC3339Nano) + "\n"
 			r := &lateReader{joined: time.Now().Add(time.Hour)}
-			got := openLate(t, &unsteadyClock{unknownAt: 1<<calls - 1}, r).block()
+			got := openLateWith(t, Options{Broker: joining{}, Clock: (&unsteadyClock{unknownAt: 1<<calls - 1}).ClusterTime}, r).block()
 			if !strings.HasPrefix(got, "retry: ") || strings.Contains(got, "id: ") && !strings.Contains(got, arrival) {
 				t.Errorf("unknown for %d calls: got %q, want a refusal with %q or no id", calls, got, arrival)
 			}

@@ -30,15 +30,8 @@ type Log interface {
 	// Established returns nil once this node leads and has applied what earlier leaders have acknowledged. If ctx has ended, it
 	// does not wait.
 	Established(ctx context.Context) error
-}
-
-// confirm returns nil once a log has everything that was acknowledged before the call. A log that another leader can
-// replace has the method Confirm, which asks its quorum.
-func confirm(ctx context.Context, log Log) error {
-	if quorum, ok := log.(interface{ Confirm(context.Context) error }); ok {
-		return quorum.Confirm(ctx)
-	}
-	return log.Established(ctx)
+	// Confirm returns nil once a quorum has confirmed that the log has everything that was acknowledged before the call.
+	Confirm(ctx context.Context) error
 }
 
 // Options configure a [Set].

@@ -35,7 +35,7 @@ func (s *Set) HasAllAcked(partition uint16) bool { return s.Confirms(endedContex
 // acknowledged before the call.
 func (s *Set) Confirms(ctx context.Context, partition uint16) bool {
 	log := s.Log(partition)
-	return log != nil && confirm(ctx, log) == nil
+	return log != nil && log.Confirm(ctx) == nil
 }
 
 // endedContext makes calls return at once.
@@ -239,7 +239,7 @@ func (s *Set) Positions(ctx context.Context, req []byte, end func(partition uint
 			switch {
 			case log == nil:
 				parts[i] = wire.AppendBytes([]byte{0, 0}, "")
-			case confirm(ctx, log) != nil:
+			case log.Confirm(ctx) != nil:
 				leader, _ := log.Leader()
 				parts[i] = wire.AppendBytes([]byte{0, 0}, leader)
 			default:

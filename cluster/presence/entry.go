@@ -9,20 +9,20 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// Entry has the arguments of [Presence.Join], and further options.
+// Entry has the arguments of [Presence.Enter].
 type Entry struct {
 	Topics []string
-	ID     string
-	Info   []byte // at most [protocol.MaxLargeInfoBytes]
+	ID     string // "" only watches
+	Info   []byte // at most [protocol.MaxLargeInfoBytes]; nil keeps what another connection of the member has given
 	Status []byte // at most [protocol.MaxInfoBytes]; nil keeps the member's status; JSON null clears it
 	// Capacity, unless 0, rejects a new member of a topic that has this many, and makes the
 	// first lists complete. Simultaneous joins on several nodes can exceed it.
 	Capacity int
-	Tell     func(*wire.PresenceChange)
+	Tell     func(*wire.PresenceChange) // gets each later change, and must not block; may be nil
 }
 
-// Enter is [Presence.Join] with more options. If a topic is full, it joins none and
-// returns a *[protocol.Error].
+// Enter adds a connection of a member to topics. With [Entry.Tell], it returns the present members of each. If a topic
+// is full, it joins none and returns a *[protocol.Error].
 func (p *Presence) Enter(ctx context.Context, e Entry) ([]*Attendance, []protocol.PresenceList, error) {
 	limit := protocol.DefaultPageEvents
 	if e.Capacity > 0 {

@@ -16,7 +16,7 @@ func (c *crowd) fillRooms(count, infoBytes int) (rooms []string, members []*Atte
 		rooms = append(rooms, fmt.Sprint("room.", i))
 	}
 	for i := range 100 {
-		joined, _ := c.node(2).Join(c.Context(), rooms, fmt.Sprint("user-", i), []byte(strconv.Quote(strings.Repeat("x", infoBytes))), nil)
+		joined, _ := enter(c.Context(), c.node(2), rooms, fmt.Sprint("user-", i), []byte(strconv.Quote(strings.Repeat("x", infoBytes))), nil)
 		members = append(members, joined...)
 	}
 	time.Sleep(3 * time.Second)
@@ -28,7 +28,7 @@ func TestRemoteBytesAreCloseToTheHeap(t *testing.T) {
 		inCrowd(t, 2, func(c *crowd) {
 			rooms, _ := c.fillRooms(100, infoBytes)
 			before := heapNow()
-			c.node(1).Join(c.Context(), rooms, "me", nil, func(*wire.PresenceChange) {})
+			enter(c.Context(), c.node(1), rooms, "me", nil, func(*wire.PresenceChange) {})
 			time.Sleep(3 * time.Second)
 			held, counted := int64(heapNow()-before), c.node(1).RemoteBytes()
 			c.Logf("%d bytes of info: %d bytes held, %d counted", infoBytes, held, counted)

@@ -102,15 +102,6 @@ type Attendance struct {
 	connection *connection
 }
 
-// Join adds a connection of a member to topics. With the id "" it only watches.
-// If tell is not nil, Join returns the present members of each topic, and tell
-// gets each later change; it must not block. A nil info keeps the one that
-// another connection of the member has given, at any node.
-func (p *Presence) Join(ctx context.Context, topics []string, id string, info []byte, tell func(*wire.PresenceChange)) ([]*Attendance, []protocol.PresenceList) {
-	joined, lists, _ := p.Enter(ctx, Entry{Topics: topics, ID: id, Info: info, Tell: tell}) // fails only with a capacity
-	return joined, lists
-}
-
 // watch returns the present members and passes later changes to tell.
 func (p *Presence) watch(topic string, limit int, tell func(*wire.PresenceChange)) (*watcher, protocol.PresenceList) {
 	defer p.lockInTurn()()

@@ -199,7 +199,7 @@ var _ memberlist.Transport = (*roughTransport)(nil)
 
 // joinOne joins one topic.
 func joinOne(ctx context.Context, p *Presence, topic, id string, info []byte, tell func(*wire.PresenceChange)) (*Attendance, protocol.PresenceList) {
-	joined, lists := p.Join(ctx, []string{topic}, id, info, tell)
+	joined, lists := enter(ctx, p, []string{topic}, id, info, tell)
 	if tell == nil {
 		return joined[0], protocol.PresenceList{}
 	}
@@ -334,7 +334,7 @@ func TestJoiningManyTopicsWaitsASecondInAllForANodeThatHangs(t *testing.T) {
 		time.Sleep(time.Second)
 		c.hang(3)
 		began := time.Now()
-		_, lists := c.node(1).Join(c.Context(), topics, "ann", nil, func(*wire.PresenceChange) {})
+		_, lists := enter(c.Context(), c.node(1), topics, "ann", nil, func(*wire.PresenceChange) {})
 		if took := time.Since(began); took > settleWithin {
 			c.Errorf("took %v, want at most %v", took, settleWithin)
 		}
@@ -399,4 +399,10 @@ func TestASplitHealsToTheWholeTruth(t *testing.T) {
 		c.wantWho(15*time.Second, "room", "ann:1@n1 cid:1@n4", 1, 2, 3, 4)
 		c.Logf("whole again %v after the heal", time.Since(began))
 	})
+}
+
+// enter is [Presence.Enter] without a capacity, which cannot fail.
+func enter(ctx context.Context, p *Presence, topics []string, id string, info []byte, tell func(*wire.PresenceChange)) ([]*Attendance, []protocol.PresenceList) {
+	joined, lists, _ := p.Enter(ctx, Entry{Topics: topics, ID: id, Info: info, Tell: tell})
+	return joined, lists
 }

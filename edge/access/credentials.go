@@ -35,6 +35,7 @@ type Identifier struct {
 	Origins    *Origins
 	Secret     func() []byte // encrypts tickets; the same on all nodes
 	Cursors    salted
+	Clock      api.Clock
 	TicketTime time.Duration // how long a ticket opens streams
 	Logins     limits.Logins
 }

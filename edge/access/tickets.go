@@ -18,7 +18,7 @@ const TicketTime = 60 * time.Second
 
 // CreateTicket answers POST /v1/tickets.
 func (i *Identifier) CreateTicket(w http.ResponseWriter, r *http.Request) error {
-	now, err := api.TimeOf(i.Cursors) // any node may redeem it
+	now, err := i.Clock.Now() // any node may redeem it
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (i *Identifier) redeem(ctx context.Context, r *http.Request, text string) (
 	if err != nil {
 		return nil, err
 	}
-	now, err := api.TimeOf(i.Cursors)
+	now, err := i.Clock.Now()
 	if err != nil {
 		return nil, err
 	}

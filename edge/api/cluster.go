@@ -14,6 +14,7 @@ import (
 type Cluster interface {
 	Status(ctx context.Context) protocol.ClusterStatus
 	Change(ctx context.Context, c protocol.ClusterChange) (protocol.ClusterChanged, error)
+	Split(ctx context.Context, q protocol.SplitRequest) (protocol.SplitResult, error)
 }
 
 type clusterAPI struct{ Cluster }

@@ -1,16 +1,10 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/pushd/pushd/protocol"
 )
-
-// Splitter is a [Cluster] that can add partitions.
-type Splitter interface {
-	Split(ctx context.Context, q protocol.SplitRequest) (protocol.SplitResult, error)
-}
 
 // split handles POST /v1/cluster/split.
 func (a clusterAPI) split(w http.ResponseWriter, r *http.Request) error {
@@ -22,11 +16,7 @@ func (a clusterAPI) split(w http.ResponseWriter, r *http.Request) error {
 	if err := decodeStrict(body, &q, "the body", `{"partitions":6}`); err != nil {
 		return err
 	}
-	splitter, ok := a.Cluster.(Splitter)
-	if !ok {
-		return protocol.BadRequest.Errorf("this server cannot add partitions")
-	}
-	result, err := splitter.Split(r.Context(), q)
+	result, err := a.Split(r.Context(), q)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // End returns the handler of POST /v1/topics/{topic}/end. The body is the optional payload of the last event.
-func (a *Publishing) End(topics Topics) Handler {
+func (a *Publishing) End(topics TopicReader) Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		p, err := parseEnd(r)
 		if err != nil {

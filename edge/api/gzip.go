@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"io"
 	"net/http"
@@ -38,7 +39,6 @@ func (a *Publishing) withPayload(w http.ResponseWriter, r *http.Request, limit i
 	body, err := readBody(w, r, wireLimit)
 	if err == nil && compressed && len(body) > 0 {
 		budget := &inflateBudget{used: &a.inflated, memory: a.Memory, compressed: len(body)}
-		budget.bodies, _ = a.Memory.(bodyCounter)
 		defer budget.release()
 		body, err = inflate(body, limit, budget)
 	}
@@ -73,17 +73,12 @@ type inflateBudget struct {
 	taken      int64
 	compressed int          // bytes of the body as it was received
 	memory     memoryBudget // optional
-	bodies     bodyCounter  // optional
 }
 
 // memoryBudget is the node's budget for clients.
 type memoryBudget interface {
 	Add(bytes int)
 	Grow(bytes, size int) error
-}
-
-// bodyCounter is a [memoryBudget] that limits the large bodies in progress.
-type bodyCounter interface {
 	Receive(bytes, size int) error
 	EndBody(size int)
 }
@@ -91,17 +86,12 @@ type bodyCounter interface {
 func (b *inflateBudget) Write(p []byte) (int, error) {
 	b.taken += int64(len(p))
 	used := b.used.Add(int64(len(p)))
-	var crowded error
-	if b.bodies != nil {
-		crowded = b.bodies.Receive(len(p), b.compressed+int(b.taken))
-	}
 	if b.memory != nil {
-		if err := b.memory.Grow(len(p), int(b.taken)); err != nil {
+		crowded := b.memory.Receive(len(p), b.compressed+int(b.taken))
+		full := b.memory.Grow(len(p), int(b.taken))
+		if err := cmp.Or(full, crowded); err != nil {
 			return 0, err
 		}
-	}
-	if crowded != nil {
-		return 0, crowded
 	}
 	if used > maxInflatedBytes {
 		return 0, protocol.Overloaded.Errorf("too many compressed publishes are in progress; nothing was stored")
@@ -113,8 +103,6 @@ func (b *inflateBudget) release() {
 	b.used.Add(-b.taken)
 	if b.memory != nil {
 		b.memory.Add(-int(b.taken))
-	}
-	if b.bodies != nil {
-		b.bodies.EndBody(int(b.taken))
+		b.memory.EndBody(int(b.taken))
 	}
 }

@@ -13,51 +13,38 @@ import (
 // Presence knows which members are in which topics. Its errors are *[protocol.Error]
 // values.
 type Presence interface {
-	// Join adds a connection of member id to the topics. After an error, it is in
-	// none of them. If id is "", the connection is no member, and only gets changes.
-	// If tell is not nil, Join returns the members of each topic and then calls tell
-	// with each change; tell must not block. If info is nil, the member keeps its
-	// earlier info.
-	Join(ctx context.Context, topics []string, id string, info []byte, tell func(*wire.PresenceChange)) ([]Attendance, []protocol.PresenceList, error)
+	// Enter adds a connection of a member to topics. After an error, it is in none of them. With [Entry.Tell], it
+	// returns the members of each topic.
+	Enter(ctx context.Context, e Entry) ([]Attendance, []protocol.PresenceList, error)
 	List(ctx context.Context, topic, after string, limit int) (protocol.PresenceList, error)
 	Count(ctx context.Context, topic string) (int, error)
+	// UnconnectedBytes estimates the memory of the members that have no connection to this node: those in their grace
+	// period, and those of other nodes. It must not block.
+	UnconnectedBytes() int64
 }
 
 // Attendance is one connection's presence in one topic.
 type Attendance interface {
 	// Update replaces the member's info.
 	Update(info []byte)
-	// Leave ends the presence after grace, unless the member has come back by then.
-	Leave(grace time.Duration)
-}
-
-// Rooms is an optional extension of [Presence]. Without it, members have no status and
-// topics have no capacity.
-type Rooms interface {
-	// Enter is Join with more options. Its attendances implement [RoomAttendance].
-	Enter(ctx context.Context, e Entry) ([]Attendance, []protocol.PresenceList, error)
-	// LingeringBytes estimates the memory of members in their grace period. It must not block.
-	LingeringBytes() int64
-}
-
-// Entry has the arguments of [Presence.Join], and those that only [Rooms] supports.
-type Entry struct {
-	Topics []string
-	ID     string
-	Info   []byte
-	Status []byte // nil keeps the member's status; JSON null clears it
-	// Capacity, unless 0, rejects a new member of a topic that has this many, and makes the
-	// first lists complete.
-	Capacity int
-	Tell     func(*wire.PresenceChange)
-}
-
-// RoomAttendance is an optional extension of [Attendance].
-type RoomAttendance interface {
 	// SetStatus replaces the member's status. JSON null clears it.
 	SetStatus(status []byte)
 	// Resync requests a change with Members, which arrives in order with the other changes.
 	Resync()
+	// Leave ends the presence after grace, unless the member has come back by then.
+	Leave(grace time.Duration)
+}
+
+// Entry has the arguments of [Presence.Enter].
+type Entry struct {
+	Topics []string
+	ID     string // "": the connection is no member, and only gets changes
+	Info   []byte // nil keeps the member's info
+	Status []byte // nil keeps the member's status; JSON null clears it
+	// Capacity, unless 0, rejects a new member of a topic that has this many, and makes the
+	// first lists complete.
+	Capacity int
+	Tell     func(*wire.PresenceChange) // gets each later change, and must not block; may be nil
 }
 
 type presenceAPI struct{ Presence }

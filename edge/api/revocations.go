@@ -20,6 +20,8 @@ type Revocations interface {
 	// List returns the revocations that follow a key, which may be zero.
 	List(ctx context.Context, after protocol.Revocation, limit int) ([]protocol.Revocation, error)
 	Delete(ctx context.Context, key protocol.Revocation) error
+	// ClusterTime is a [Clock].
+	ClusterTime() (time.Time, error)
 }
 
 type revocationsAPI struct{ Revocations }
@@ -50,7 +52,7 @@ func (a revocationsAPI) create(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	now, err := TimeOf(a.Revocations)
+	now, err := a.ClusterTime()
 	if err != nil {
 		return err
 	}

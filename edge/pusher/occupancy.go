@@ -127,7 +127,7 @@ func (o *occupancy) announce(ctx context.Context, a *app, topic string, joined b
 		o.withdraw(topic)
 		return false
 	case s == nil:
-		members, _, err := options.Presence.Join(ctx, []string{record}, options.NodeID, nil, nil)
+		members, _, err := options.Presence.Enter(ctx, api.Entry{Topics: []string{record}, ID: options.NodeID})
 		if err != nil {
 			options.Log.Debug("occupancy not announced", "topic", topic, "err", err)
 			return false
@@ -177,10 +177,10 @@ func (o *occupancy) watch(ctx context.Context, counted map[string]*app) {
 	if records == nil {
 		return
 	}
-	watches, _, err := o.service.options.Presence.Join(ctx, records, "", nil, func(c *wire.PresenceChange) {
+	watches, _, err := o.service.options.Presence.Enter(ctx, api.Entry{Topics: records, Tell: func(c *wire.PresenceChange) {
 		topic, _ := splitRecord(c.Topic)
 		o.mark(topic, false)
-	})
+	}})
 	if err != nil {
 		o.service.options.Log.Debug("subscription counts not watched", "err", err)
 	}

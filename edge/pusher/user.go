@@ -79,7 +79,7 @@ func (c *client) authenticate(a *arguments) (u *user, err error) {
 
 // join puts the user online and starts watching. Call leave also after an error.
 func (u *user) join(ctx context.Context, p api.Presence) (err error) {
-	u.presence, _, err = p.Join(ctx, []string{u.topic}, onlineMember, nil, nil)
+	u.presence, _, err = p.Enter(ctx, api.Entry{Topics: []string{u.topic}, ID: onlineMember})
 	if err != nil || u.watchlist == nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func statusOf(members int) string {
 }
 
 func (w *watchlist) watch(ctx context.Context, p api.Presence) ([]api.Attendance, error) {
-	watches, lists, err := p.Join(ctx, w.topics, "", nil, w.changed)
+	watches, lists, err := p.Enter(ctx, api.Entry{Topics: w.topics, Tell: w.changed})
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i, list := range lists {

@@ -126,6 +126,8 @@ func secretText(raw []byte) (text []byte, binary bool, err error) {
 	switch {
 	case err != nil && wide:
 		return nil, false, err
+	case wide && bytes.IndexByte(text, 0) >= 0: // as a binary secret, it would differ from what its author sees
+		return nil, false, errors.New("the file is UTF-32, or UTF-16 without a byte order mark; save it as UTF-8")
 	case err != nil || bytes.IndexByte(text, 0) >= 0:
 	case utf8.Valid(raw), wide, hasLegacyComments(text):
 		return text, false, nil

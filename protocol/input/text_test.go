@@ -46,11 +46,30 @@ func TestEveryWayToSaveTextReadsAlike(t *testing.T) {
 
 func TestBytesAreNeverReplaced(t *testing.T) {
 	table(t, func(s string) (string, error) { b, err := Decode([]byte(s)); return string(b), err },
-		map[string]string{"Gr\xfc\xdfe": "Gr\xfc\xdfe", "a\x00b\x00c\x00d\x00": "abcd"},
-		map[string]string{"\xff\xfea": "UTF-16", "\xff\xfe\x00\xd8": "UTF-16", bomUTF32LE + "a\x00\x00\x00": "UTF-32"})
+		map[string]string{"Gr\xfc\xdfe": "Gr\xfc\xdfe", "a\x00b\x00": "a\x00b\x00", bomUTF8 + "\ufffd": "\ufffd"},
+		map[string]string{"\xff\xfea": "UTF-16", "\xff\xfe\x00\xd8": "UTF-16"})
 	if err := CheckUTF8([]byte("a\nüb\xfc")); err == nil || !strings.Contains(err.Error(), "0xFC at line 2, column 3") {
 		t.Errorf("got %v, want the byte and its position", err)
 	}
+}
+
+func TestAShortFirstLineOfAStreamDoesNotWaitForTheNext(t *testing.T) {
+	for _, line := range []string{"\n", "1\n", "12\n"} {
+		open := io.MultiReader(strings.NewReader(line), readerFunc(func() { t.Errorf("%q: read on, want the line first", line) }))
+		got := make([]byte, 10)
+		n, err := NewReader(open).Read(got)
+		if err != nil || string(got[:n]) != line {
+			t.Errorf("got %q, %v, want %q", got[:n], err, line)
+		}
+	}
+}
+
+// readerFunc is an empty stream that reports each read.
+type readerFunc func()
+
+func (f readerFunc) Read([]byte) (int, error) {
+	f()
+	return 0, io.EOF
 }
 
 func TestLinesKeepTheirNumbers(t *testing.T) {
@@ -86,7 +105,7 @@ func FuzzText(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		want, wantErr := Decode(raw)
 		got, err := io.ReadAll(NewReader(iotest.OneByteReader(bytes.NewReader(raw))))
-		if unmarkedUTF16(raw) == nil && (err != wantErr || !bytes.Equal(got, want)) {
+		if !hasReplacement(raw) && (err != wantErr || err == nil && !bytes.Equal(got, want)) {
 			t.Errorf("%q as a stream: got %q, %v, want %q, %v", raw, got, err, want, wantErr)
 		}
 		if line := EscapeLine(string(raw)); !utf8.ValidString(line) || strings.ContainsAny(line, "\x1b\a\b\r\n\t\x7f\u009b\u202e\u2066") {

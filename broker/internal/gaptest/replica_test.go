@@ -8,8 +8,10 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/brokertest"
 	stored "github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
 )
@@ -21,9 +23,10 @@ type entry struct {
 	data      []byte
 }
 
-// replica is one node's end of a partition's log. It implements [broker.DiskLog]. An entry is committed when it is
+// replica is one node's end of a partition's log. It implements [broker.Log] and [broker.Disk]. An entry is committed when it is
 // proposed, and each follower applies it then, or as late as the script says.
 type replica struct {
+	brokertest.SoleLog
 	node    *node
 	id      uint16
 	current atomic.Bool
@@ -181,6 +184,11 @@ func (r *replica) Writable() error {
 	}
 	return nil
 }
+
+func (r *replica) Confirm(ctx context.Context) error  { return r.Established(ctx) }
+func (r *replica) Disk() broker.Disk                  { return r }
+func (r *replica) QuorumSpace() (free, minimum int64) { return r.Space() }
+func (r *replica) ErasedBefore() time.Time            { return time.Now() }
 
 func (r *replica) Space() (free, minimum int64) {
 	if r.node.short.Load() {

@@ -2,13 +2,6 @@ package replica
 
 import "time"
 
-// erasingDisk is a [Disk] that tells how far its erasure has come. With any other, a removal counts as erased once its pass
-// has ended.
-type erasingDisk interface {
-	// ErasedBefore returns a time before which all calls of Erase have had their effect.
-	ErasedBefore() time.Time
-}
-
 // unerased has the time at which this node learned of the oldest removal in each stage of erasure, or the zero time.
 type unerased struct {
 	scheduled time.Time // it awaits its delay
@@ -55,14 +48,6 @@ func (u *unerased) leaveLog(erased time.Time) {
 	for !u.inLog[0].oldest.IsZero() && u.inLog[0].requested.Before(erased) {
 		u.inLog = [2]logErasure{u.inLog[1]}
 	}
-}
-
-// erasedBefore returns a time before which the log has carried out all requests to erase it.
-func erasedBefore(log Disk) time.Time {
-	if erasing, ok := log.(erasingDisk); ok {
-		return erasing.ErasedBefore()
-	}
-	return time.Now()
 }
 
 // OldestUnerased returns for how long the oldest deletion or erasure has waited to leave this replica's files, 0 if none waits.

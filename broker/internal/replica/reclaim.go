@@ -38,11 +38,13 @@ const (
 
 // Disk is the part of a partition's log that shares the disk with the segments.
 type Disk interface {
-	Snapshot() error              // returns when the snapshot is committed, or [fs.ErrClosed]
-	Space() (free, minimum int64) // both 0 if unknown
-	Writable() error              // nil unless the disk has no room for new events
-	Shrink()                      // starts to free the space of entries that are no longer needed
-	Erase()                       // starts to remove every copy of the entries that the last snapshot covers
+	Snapshot() error                    // returns when the snapshot is committed, or [fs.ErrClosed]
+	Space() (free, minimum int64)       // both 0 if unknown
+	QuorumSpace() (free, minimum int64) // of the fullest disk of the quorum that has the most room; it does not block
+	Writable() error                    // nil unless the disk has no room for new events
+	Shrink()                            // starts to free the space of entries that are no longer needed
+	Erase()                             // starts to remove every copy of the entries that the last snapshot covers
+	ErasedBefore() time.Time            // a time before which all calls of Erase have had their effect
 }
 
 // Reclaimer seals, compacts, merges and erases the segments of one replica. It needs neither a quorum nor new events.

@@ -69,9 +69,11 @@ func (d *diskReplica) Snapshot() error {
 	return err
 }
 
-func (d *diskReplica) Space() (free, minimum int64) { return d.free, 100 << 20 }
-func (d *diskReplica) Shrink()                      {}
-func (d *diskReplica) Erase()                       { d.erased = d.covered }
+func (d *diskReplica) Space() (free, minimum int64)       { return d.free, 100 << 20 }
+func (d *diskReplica) Shrink()                            {}
+func (d *diskReplica) QuorumSpace() (free, minimum int64) { return d.Space() }
+func (d *diskReplica) ErasedBefore() time.Time            { return time.Now() }
+func (d *diskReplica) Erase()                             { d.erased = d.covered }
 
 func (d *diskReplica) Writable() error {
 	if free, minimum := d.Space(); free < minimum {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/cluster/presence"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/internode"
 	"github.com/pushd/pushd/protocol/wire"
@@ -151,7 +152,7 @@ func (f *fleet) callsWhileWaiting() int {
 // joinRoom adds the clients of one machine to the room, on a node.
 func (f *fleet) joinRoom(clients, on int) {
 	for n := range membersPerEdge {
-		f.node(on).presence.Join(f.Context(), []string{"room"}, fmt.Sprint("user-", clients, "-", n), nil, nil)
+		_, _, _ = f.node(on).presence.Enter(f.Context(), presence.Entry{Topics: []string{"room"}, ID: fmt.Sprint("user-", clients, "-", n)})
 	}
 }
 

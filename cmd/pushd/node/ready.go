@@ -5,16 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"time"
-
-	"github.com/pushd/pushd/edge"
 )
 
 // Ready returns nil when a load balancer should send clients to the node. A starting node must know the cluster, have caught
 // up, and see a leader in every partition. After that, only a node that is cut off, has a stalled disk or is about to stop is
 // not ready. The error joins all that is missing. Ready answers probes from outside, and learns from them.
 func (n *Node) Ready() error { return n.answerProbe(probeSource{}) }
-
-var _ edge.ProbedHealth = (*Node)(nil)
 
 // ReadyFor is [Node.Ready] for a probe whose request is known. A stopping node waits for each source of probes.
 func (n *Node) ReadyFor(r *http.Request) error { return n.answerProbe(sourceOf(r)) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/brokertest"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
@@ -15,6 +16,7 @@ import (
 
 // partition is the only partition of a broker, and its log. It has the record of the topic "room".
 type partition struct {
+	brokertest.SoleLog
 	t           testing.TB
 	broker      *broker.Broker
 	frozenUntil time.Time // it refuses entries until then, as during a split
@@ -73,12 +75,6 @@ func (p *partition) Propose(ctx context.Context, entry []byte) (any, error) {
 		return nil, broker.ErrOutcomeUnknown
 	}
 }
-
-func (*partition) Leader() (string, bool)            { return "self", true }
-func (*partition) IsLeader() bool                    { return true }
-func (*partition) Established(context.Context) error { return nil }
-func (*partition) Current() bool                     { return true }
-func (*partition) Writable() error                   { return nil }
 
 // newWriter returns the loaded record of a recorder of its own, as on another node.
 func (p *partition) newWriter() *record {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/brokertest"
 	"github.com/pushd/pushd/edge/internal/edgetest"
 	"github.com/pushd/pushd/edge/internal/loop"
 	"github.com/pushd/pushd/protocol"
@@ -15,6 +16,7 @@ import (
 
 // instantLog commits each entry immediately.
 type instantLog struct {
+	brokertest.SoleLog
 	partition *broker.Partition
 	index     uint64
 }
@@ -23,12 +25,6 @@ func (l *instantLog) Propose(_ context.Context, entry []byte) (any, error) {
 	l.index++
 	return l.partition.Apply(l.index, entry), nil
 }
-
-func (*instantLog) Leader() (string, bool)            { return "self", true }
-func (*instantLog) IsLeader() bool                    { return true }
-func (*instantLog) Current() bool                     { return true }
-func (*instantLog) Established(context.Context) error { return nil }
-func (*instantLog) Writable() error                   { return nil }
 
 // diskRig is a rig with a real broker, whose readers call the hooks.
 type diskRig struct {

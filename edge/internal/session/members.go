@@ -54,8 +54,8 @@ func (s *Session) updateMember(q MembersQuery) error {
 		if found = found || one != nil; one != nil && info != nil {
 			one.Update(info)
 		}
-		if room, ok := one.(api.RoomAttendance); ok && status != nil {
-			room.SetStatus(status)
+		if one != nil && status != nil {
+			one.SetStatus(status)
 		}
 	}
 	if !found && q.Sub != nil {

@@ -1,10 +1,8 @@
 package session
 
 import (
-	"context"
 	"slices"
 
-	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -84,14 +82,7 @@ func (a *topicPresence) take(dst []*wire.PresenceChange) ([]*wire.PresenceChange
 
 // resync requests a new list, which arrives in tell.
 func (a *topicPresence) resync(topic string) {
-	if room, ok := a.in(topic).(api.RoomAttendance); ok {
-		room.Resync()
-		return
-	}
-	at, cancel := context.WithCancel(context.Background())
-	cancel() // do not wait for other nodes: later changes are sent later
-	if list, err := a.presence.List(at, topic, "", protocol.MaxPageMembers); err == nil {
-		list.Members = append([]protocol.Member{}, list.Members...) // nil would not replace the client's list
-		a.tell(wire.PresenceReset(list))
+	if one := a.in(topic); one != nil {
+		one.Resync()
 	}
 }

@@ -43,9 +43,7 @@ func (m peerMemory) estimate(followed, shared ceiling.State) ceiling.Account {
 	return a
 }
 
-var _ broker.MemoryLog = (*replica)(nil)
-
-// PeerMemory implements [broker.MemoryLog].
+// PeerMemory implements [broker.Log].
 func (r *replica) PeerMemory() map[string]ceiling.Account {
 	n := r.disks.n
 	current := n.catalog.Current()

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/brokertest"
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
 )
 
 // soleLog is the log of a partition with one replica.
 type soleLog struct {
+	brokertest.SoleLog
 	partition *broker.Partition
 
 	mu    sync.Mutex // guards index
@@ -26,12 +28,6 @@ func (l *soleLog) Propose(_ context.Context, entry []byte) (any, error) {
 	l.index++
 	return l.partition.Apply(l.index, entry), nil
 }
-
-func (*soleLog) Leader() (string, bool)            { return "self", true }
-func (*soleLog) IsLeader() bool                    { return true }
-func (*soleLog) Established(context.Context) error { return nil }
-func (*soleLog) Current() bool                     { return true }
-func (*soleLog) Writable() error                   { return nil }
 
 // soleCatalog is the log of a catalog that never changes.
 type soleCatalog struct{ catalog.Log }
