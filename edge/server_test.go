@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -238,14 +239,14 @@ func TestWithoutKeysOnlyLocalHostNamesAreServed(t *testing.T) {
 }
 
 // broken is a broker that panics.
-type broken struct{ Broker }
+type broken struct{ api.Topics }
 
 func (broken) Topic(context.Context, string) (protocol.TopicInfo, error) { panic("oh no") }
 
 func TestAPanicCostsOneRequest(t *testing.T) {
 	log := make(logLines, 16)
 	s := newSite(t, func(o *Options) {
-		o.Broker = broken{o.Broker}
+		o.Topics = broken{o.Topics}
 		o.Log = slog.New(slog.NewTextHandler(log, nil))
 	})
 	s.get("/v1/topics/a").wantProblem(protocol.Internal)

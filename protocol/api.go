@@ -8,7 +8,7 @@ type ClusterStatus struct {
 	Nodes      []NodeStatus      `json:"nodes"`
 	Partitions []PartitionStatus `json:"partitions"`
 	Meta       MetaStatus        `json:"meta"`
-	Replicas   int               `json:"replicas"` // nodes that are to keep each partition; 0 from nodes of older releases
+	Replicas   int               `json:"replicas"` // nodes that are to keep each partition
 
 	Splitting     bool   `json:"splitting,omitempty"`      // partitions are being added
 	SplitTo       int    `json:"split_to,omitempty"`       // while splitting, the requested partition count
@@ -19,7 +19,7 @@ type ClusterStatus struct {
 	Problems []string `json:"problems,omitempty"` // faults that the other fields do not show, each with its remedy; any of them degrades the cluster
 	Warnings []string `json:"warnings,omitempty"` // advice for the operator; the cluster can still be healthy
 
-	Health *ClusterHealth `json:"health,omitempty"` // nil from nodes of older releases
+	Health *ClusterHealth `json:"health,omitempty"`
 }
 
 // ClusterHealth is a node's verdict on the cluster. It includes the other problems and warnings of its [ClusterStatus].

@@ -86,7 +86,7 @@ type Webhook struct {
 	MaxAttempts int               `json:"max_attempts"`
 	MaxAge      string            `json:"max_age"`
 	Description string            `json:"description"`
-	Verify      *bool             `json:"verify,omitempty"` // false: endpoint verification is skipped; nil from older servers
+	Verify      *bool             `json:"verify,omitempty"` // false: endpoint verification is skipped
 	Owner       string            `json:"owner,omitempty"`
 	State       string            `json:"state"`
 	StateReason string            `json:"state_reason"`

@@ -135,8 +135,7 @@ func (g *Group) remove(ctx context.Context, id string) error {
 }
 
 // awaitQuorumWithout waits until a majority of the voters other than one replica has the present configuration.
-// Releases up to 0.7 deny their vote to a candidate whose promotion they have missed. If the leader stepped down during a removal
-// that left only such voters, no replica could ever be elected.
+// A change takes effect before it is committed, so removing a voter beside an absent one would stop a working group.
 func (g *Group) awaitQuorumWithout(ctx context.Context, id string) error {
 	index := g.LastIndex()
 	for !g.isOnQuorumWithout(id, index) {

@@ -72,7 +72,7 @@ func TestTokensAndTheirTicketsGetPermissionsFromEverySource(t *testing.T) {
 	}
 }
 
-func TestATicketHasOnlyClaimsThatOlderReleasesAccept(t *testing.T) {
+func TestATicketHasOnlyTheClaimsOfASubscriber(t *testing.T) {
 	a := openTestAuth(t, Options{}, testSecret, "")
 	text := tokenWith(t, `"exp":9999999999,"iat":5,"jti":7,"groups":["x"],"cap":["a=end,sub","b=*","$webhooks=own"]`)
 	p, err := a.known(text)

@@ -47,9 +47,8 @@ func TestATicketHasThePermissionsThatItsTokenHasNow(t *testing.T) {
 	issuer, text := openTestAuth(t, before, testSecret, ""), tokenWith(t, `"scope":"openid editor","own":["a=sub"]`)
 	p, _ := issuer.known(text)
 	ticket := TicketFor(p, text, time.Now())
-	if want := `"cap":{"a":["hist","sub"],"b":["sub"]}`; !strings.Contains(string(ticket.claims), want) {
-		t.Errorf("got %s, want %s for older releases", ticket.claims, want)
-	}
+	released := ticket // 0.14 adds the roles' permissions to cap
+	released.claims = []byte(`{"exp":9999999999,"cap":{"a":["hist","sub"],"b":["sub"]},"pushd":{"cap_claim":"own","role_claim":"scope","roles":["editor"],"own":{"a":["sub"],"b":null}}}`)
 	for _, after := range []Options{
 		before,
 		{CapClaim: "own"},
@@ -59,12 +58,14 @@ func TestATicketHasThePermissionsThatItsTokenHasNow(t *testing.T) {
 	} {
 		a := openTestAuth(t, after, testSecret, "")
 		want, _ := a.known(text)
-		got, err := a.TicketHolder(t.Context(), &ticket)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if subscribable(got) != subscribable(want) || got.may(History, "a") != want.may(History, "a") {
-			t.Errorf("cap claim %q, roles %q in %q: got %v, want %v", after.CapClaim, after.RoleCap, after.RoleClaim, got.grants, want.grants)
+		for _, ticket := range []Ticket{ticket, released} {
+			got, err := a.TicketHolder(t.Context(), &ticket)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if subscribable(got) != subscribable(want) || got.may(History, "a") != want.may(History, "a") {
+				t.Errorf("%s with cap claim %q, roles %q in %q: got %v, want %v", ticket.claims, after.CapClaim, after.RoleCap, after.RoleClaim, got.grants, want.grants)
+			}
 		}
 	}
 }

@@ -97,7 +97,7 @@ func TicketFor(p *Principal, credential string, now time.Time) Ticket {
 }
 
 // ticketClaims reduces a token's claims to what a subscriber needs, with the standard names
-// and forms. That keeps URLs short, and nodes of older releases can read the result.
+// and forms. That keeps URLs short.
 func (p *Principal) ticketClaims(token []byte) []byte {
 	var settings policy
 	if p.auth != nil {
@@ -105,7 +105,7 @@ func (p *Principal) ticketClaims(token []byte) []byte {
 	}
 	c := claims{names: settings.names}
 	_ = c.decode(token) // valid, because the token was verified
-	c.Origin = settings.flatten(&c)
+	c.Origin = settings.originOf(&c)
 	c.Rate = 0
 	for pattern, names := range c.Cap {
 		slices.Sort(names)
@@ -126,19 +126,12 @@ type ticketOrigin struct {
 	CapClaim  string              `json:"cap_claim,omitempty"`
 	RoleClaim string              `json:"role_claim,omitempty"`
 	Roles     []string            `json:"roles,omitempty"`
-	Own       map[string][]string `json:"own,omitempty"` // for each pattern that a role extends, the token's own permissions
+	Own       map[string][]string `json:"own,omitempty"` // in a ticket of 0.14, whose cap includes its roles: the token's own permissions
 }
 
-// flatten adds the permissions of a token's roles to its cap, where older releases expect them.
-func (p *policy) flatten(c *claims) ticketOrigin {
-	o := ticketOrigin{CapClaim: p.names.cap, Roles: p.rolesOf(c.roles), Own: capJSON{}}
-	own := maps.Clone(c.Cap)
-	p.applyRoles(c)
-	for pattern, names := range c.Cap {
-		if len(names) > len(own[pattern]) {
-			o.Own[pattern] = slices.Clone(own[pattern])
-		}
-	}
+// originOf returns the roles of a token, and the settings by which its claims were read.
+func (p *policy) originOf(c *claims) ticketOrigin {
+	o := ticketOrigin{CapClaim: p.names.cap, Roles: p.rolesOf(c.roles)}
 	if o.CapClaim == "cap" {
 		o.CapClaim = ""
 	}
@@ -149,8 +142,8 @@ func (p *policy) flatten(c *claims) ticketOrigin {
 	return o
 }
 
-// unflatten reverses flatten. Claims that the node no longer reads grant nothing.
-func (p *policy) unflatten(ticket []byte, c *claims) {
+// applyOrigin restores the roles of a ticket. Claims that the node no longer reads grant nothing.
+func (p *policy) applyOrigin(ticket []byte, c *claims) {
 	var v struct {
 		Origin ticketOrigin `json:"pushd"`
 	}
@@ -206,7 +199,7 @@ func (a *Auth) holderNow(t *Ticket) (*Principal, error) {
 			if err := json.Unmarshal(t.claims, &c); err != nil {
 				return nil, a.tokenError(err)
 			}
-			a.policy.unflatten(t.claims, &c)
+			a.policy.applyOrigin(t.claims, &c)
 			return a.principalOf(&c, k)
 		}
 	}

@@ -30,7 +30,6 @@ export const isBehind = (replica) => !replica.current || replica.lag_ms > BEHIND
 
 /** The node's verdict on the cluster, which pushctl shows too. @param {Cluster} cluster @returns {Finding[]} */
 export function clusterFindings({ health }) {
-  if (!health) return [{ level: "off", title: "Cluster health is unknown", detail: "The node that responded runs an older release.", remedy: "Run `pushctl cluster status`." }];
   if (health.status === "healthy") return [];
   return [{ level: health.status === "critical" ? "bad" : "warn", title: `The cluster is ${health.status}`, problems: health.problems }];
 }

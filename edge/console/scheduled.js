@@ -14,7 +14,7 @@ export function scheduledSection(topic, signal) {
     try {
       put(section, describe(await api(`/v1/scheduled?${new URLSearchParams({ topic, limit: String(ROWS) })}`, { signal })));
     } catch (/** @type {any} */ err) {
-      if (![401, 403].includes(err.status) && err.code !== "upgrade_pending") throw err;
+      if (![401, 403].includes(err.status)) throw err;
       put(section);
     }
   });

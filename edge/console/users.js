@@ -93,5 +93,5 @@ const closeBadge = (reason) => badge(reason, HARMLESS_CLOSES.includes(reason) ? 
 
 /** Says what a list cannot know. @param {UserList} list */
 function limitsOf({ complete_since: since, missing }) {
-  return h("p.quiet", {}, since ? `Activity before ${when(since)} may be missing.` : "", missing?.length ? ` Excludes ${missing.join(", ")}: down, not responding, or running an older release.` : "");
+  return h("p.quiet", {}, since ? `Activity before ${when(since)} may be missing.` : "", missing?.length ? ` Excludes ${missing.join(", ")}: down or not responding.` : "");
 }

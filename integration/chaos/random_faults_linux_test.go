@@ -137,7 +137,6 @@ func startAgedChaos(t *testing.T) *chaos {
 	c.history = aged.UnpackRelease(t, aged.Releases[len(aged.Releases)-1], c.nodes) // its policies keep all of chaos.*
 	harness.ServeAll(c.nodes)
 	c.waitWhole()
-	harness.WaitHolds(t, c.nodes) // the witness relies on them, and an upgrade takes seconds after a stop of all nodes
 	return c
 }
 

@@ -17,7 +17,7 @@ func TestTheDataOfEveryReleaseOpensWhole(t *testing.T) {
 	t.Parallel()
 	for _, release := range aged.Releases {
 		t.Run(release, func(t *testing.T) {
-			if testing.Short() && release != aged.Releases[len(aged.Releases)-1] {
+			if testing.Short() && release != aged.Latest() {
 				t.Skip("-short opens only the data of the latest release")
 			}
 			if *writeRelease == release {

@@ -73,10 +73,9 @@ func (m *manyTopics) usageOn(p *harness.Process) (topics, events uint64) {
 	return topics, events
 }
 
-// The cluster has 100,000 topics, or a million with PUSHD_CHAOS=long. One node is rolled back once, and so reads what a
-// replica with packed topics has stored.
+// The cluster has 100,000 topics, or a million with PUSHD_CHAOS=long. One node is rolled back once.
 func TestAClusterWithManyTopicsIsUpgradedAndSplitUnderLoad(t *testing.T) {
-	nodes := aged.StartRelease(t, aged.LastWithoutUsage, "")
+	nodes := aged.StartRelease(t, aged.Latest(), "")
 	release, m := nodes[0].Program, &manyTopics{t: t, client: harness.NewTestClient(t, nodes, 0), count: 100_000}
 	if harness.LongChaos() {
 		m.count = 1_000_000

@@ -22,7 +22,7 @@ const confirmations = 3
 func TestNoRegressionForOrdinaryClients(t *testing.T) {
 	release := os.Getenv("PUSHD_BASELINE")
 	if release == "" {
-		release = aged.BuildCommit(t, aged.Releases[len(aged.Releases)-1])
+		release = aged.BuildCommit(t, aged.Latest())
 	}
 	for _, c := range conditions {
 		for _, size := range c.sizes {

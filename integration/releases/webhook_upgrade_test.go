@@ -15,7 +15,7 @@ import (
 // lastWithoutTrims is the last release whose default limits remove a webhook's unfinished events.
 const lastWithoutTrims = "55aca037"
 
-// The endpoint is down throughout. Its backlog grows to the release's limit during the upgrade, and beyond it afterwards.
+// The endpoint is down throughout. Its backlog grows to the release's limit before the upgrade, and beyond it afterwards.
 func TestAWebhookKeepsItsBacklogThroughAnUpgrade(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
@@ -31,16 +31,10 @@ func TestAWebhookKeepsItsBacklogThroughAnUpgrade(t *testing.T) {
 	hook := &witness.Holder{Client: harness.NewPatientClient(t, nodes, 0, harness.ReadyWithin), Name: "webhook", Pattern: "owed.**", Endpoint: endpoint}
 	defer hook.Close()
 	must(hook.Create(t.Context()))
-	const step = retention.DefaultEvents / 4
-	must(hook.Publish(t.Context(), step, 1))
-	for _, p := range nodes {
-		p.Stop()
-		must(hook.Publish(t.Context(), step, 1))
-		p.Program = harness.Binary
-		harness.ServeAll([]*harness.Process{p})
-		history.WantKept(nodes...)
-	}
-	harness.WaitHolds(t, nodes)
+	must(hook.Publish(t.Context(), retention.DefaultEvents, 1))
+	upgradeStopped(nodes)
+	history.WantKept(nodes...)
+	harness.WaitUpgraded(t, nodes)
 	must(hook.Publish(t.Context(), witness.Burst, 1))
 	for _, p := range nodes { // each replays a log with the rules of both versions
 		p.Kill()

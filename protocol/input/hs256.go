@@ -126,13 +126,19 @@ func secretText(raw []byte) (text []byte, binary bool, err error) {
 	switch {
 	case err != nil && wide:
 		return nil, false, err
-	case wide && bytes.IndexByte(text, 0) >= 0: // as a binary secret, it would differ from what its author sees
+	case wide && isPaddedASCII(text): // as a binary secret, it would differ from what its author sees
 		return nil, false, errors.New("the file is UTF-32, or UTF-16 without a byte order mark; save it as UTF-8")
 	case err != nil || bytes.IndexByte(text, 0) >= 0:
 	case utf8.Valid(raw), wide, hasLegacyComments(text):
 		return text, false, nil
 	}
 	return raw, true, nil
+}
+
+// isPaddedASCII reports whether text is ASCII lines with zero bytes among them.
+func isPaddedASCII(text []byte) bool {
+	other := func(r rune) bool { return r != 0 && r != '\n' && (r < ' ' || r > '~') }
+	return bytes.IndexByte(text, 0) >= 0 && len(bytes.Trim(text, "\x00")) > 0 && !bytes.ContainsFunc(text, other)
 }
 
 // hasLegacyComments reports whether text is ASCII except for comments, which may be in

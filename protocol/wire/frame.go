@@ -155,7 +155,7 @@ type Push struct {
 	Hello        *Hello             `json:"hello,omitempty"`
 }
 
-// Hello is the first message of a socket whose URL has hello=1. Older nodes do not send it.
+// Hello is the first message of a socket whose URL has hello=1.
 type Hello struct {
 	Features             []string `json:"features"`
 	MaxEventBytes        int      `json:"max_event_bytes"`

@@ -21,7 +21,7 @@ const (
 	StartLast                      // the last N events of each topic
 	StartTime                      // the first event at or after a time
 	StartCursor                    // after a cursor
-	StartOffset                    // at an offset of one topic; between nodes only, from peer protocol 6
+	StartOffset                    // at an offset of one topic; between nodes only
 )
 
 // A Start is the position where a reader begins: the parameter after.

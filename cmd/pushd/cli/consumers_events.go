@@ -85,7 +85,7 @@ func showConsumer(c *cli.Context, cl *client.Client, p *printer, name string) er
 	}
 	found, err := cl.Admin().ConsumerEvents(c.Context, name, "", eventsInInfo)
 	if err != nil || len(found.Events) == 0 {
-		return nil // an older server, or a worker's token; 'consumers events' reports the cause
+		return nil // as with a worker's token; 'consumers events' reports the cause
 	}
 	_, _ = fmt.Fprintln(c.App.Writer, "\nThe oldest unfinished events:")
 	return printConsumerEvents(p, found)

@@ -52,7 +52,7 @@ func revokeTokens(c *cli.Context, cl *client.Client, p *printer) error {
 	if err != nil {
 		return err
 	}
-	if err := r.CheckID(); err != nil { // older nodes accept it
+	if err := r.CheckID(); err != nil {
 		return usage.New(err.(*protocol.Error).Detail, usage.HelpFor(c))
 	}
 	if c.IsSet("until") {

@@ -32,7 +32,7 @@ func listUsers(c *cli.Context, cl *client.Client, p *printer) error {
 		return err
 	}
 	if len(all.Missing) > 0 {
-		warnf(c, "the list excludes %s: down, not responding, or running an older release", strings.Join(all.Missing, ", "))
+		warnf(c, "the list excludes %s: down or not responding", strings.Join(all.Missing, ", "))
 	}
 	if p.format != "json" && !all.CompleteSince.IsZero() {
 		_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: activity before %s may be missing\n", formatTime(all.CompleteSince))

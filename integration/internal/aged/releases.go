@@ -33,8 +33,8 @@ var Releases = []string{"b280477", "8493560", "4e345d1", "94d3906", "6d734e00", 
 // LastWithoutErasures is the last release that cannot erase an event.
 const LastWithoutErasures = "b7e7f266"
 
-// LastWithoutUsage is the last release that reports no usage, and packs only topics without events.
-const LastWithoutUsage = "69a286b7"
+// Latest returns the last release, the only one that runs beside this build.
+func Latest() string { return Releases[len(Releases)-1] }
 
 // lastWithGzip is the last release that has a gzip archive for each directory.
 const lastWithGzip = "1a932ce2"

@@ -119,7 +119,7 @@ func adviseSplit(s *protocol.ClusterStatus, current *catalog.Catalog) {
 }
 
 // adviseSources warns if nodes have different sources of inbound webhooks. A sender's request then succeeds or fails
-// depending on the node that it reaches. Nodes of older releases report no fingerprint.
+// depending on the node that it reaches.
 func adviseSources(s *protocol.ClusterStatus, reports []report, name func(id string) string) {
 	if groups := disagreement(reports, name, func(r report) string { return r.Sources }); groups != "" {
 		s.Warnings = append(s.Warnings, "the nodes' sources differ ("+groups+"); give all nodes the same sources and secrets, and reload them")

@@ -1,5 +1,5 @@
 // Package health judges a cluster from its status. A node puts the verdict into GET /v1/cluster, where the CLI and the
-// console read it. The CLI uses these rules itself only for nodes of releases that send none.
+// console read it.
 package health
 
 import (
