@@ -65,7 +65,7 @@ type fixture struct {
 	*Broker
 	t      testing.TB
 	logs   []*memoryLog
-	source *catalogtest.Source // nil: the broker has no view of the catalog
+	source *catalogtest.Source
 }
 
 const testCluster = "c1"
@@ -81,14 +81,11 @@ func newFixtureWith(t testing.TB, o Options, partitions int, policies ...protoco
 	return newNode(t, o).lead(partitions, policies...)
 }
 
-// openWithView returns a broker without partitions, which the caller closes. It follows a view of the catalog, as the
-// binary's does.
+// openWithView returns a broker without partitions, which the caller closes.
 func openWithView(t testing.TB, create func(Options) *Broker, o Options) *fixture {
 	source := catalogtest.New()
 	o.Catalog = source.View
-	f := &fixture{Broker: create(o), t: t, source: source}
-	source.Watch(f.Broker.SetCatalog) // newBroker does not
-	return f
+	return &fixture{Broker: create(o), t: t, source: source}
 }
 
 // newNode returns a broker with a view of the catalog, and without partitions.
@@ -107,15 +104,6 @@ func newManualNode(t testing.TB, o Options) *fixture {
 	return f
 }
 
-// newNodeWithoutView is newManualNode without [Options.Catalog]. It logs no policies, so each replica removes events by
-// its own catalog. The binary never runs so, but the option is released.
-func newNodeWithoutView(t testing.TB, o Options) *fixture {
-	o.Dir = t.TempDir()
-	f := &fixture{Broker: newBroker(o), t: t}
-	t.Cleanup(f.Close)
-	return f
-}
-
 // lead makes a new node the only one of its cluster.
 func (f *fixture) lead(partitions int, policies ...protocol.Policy) *fixture {
 	c := &catalog.Catalog{ClusterID: testCluster, Policies: policies}
@@ -129,13 +117,7 @@ func (f *fixture) lead(partitions int, policies ...protocol.Policy) *fixture {
 }
 
 // SetCatalog replaces the catalog in the node's view.
-func (f *fixture) SetCatalog(c *catalog.Catalog) {
-	if f.source == nil {
-		f.Broker.SetCatalog(c)
-		return
-	}
-	f.source.Set(c)
-}
+func (f *fixture) SetCatalog(c *catalog.Catalog) { f.source.Set(c) }
 
 // logPolicies has each partition log the catalog's policies now, instead of ahead of its next entry.
 func (f *fixture) logPolicies() *fixture {

@@ -14,7 +14,9 @@ import (
 func (b *Broker) retain() {
 	for sleep.For(b.running, untilTrim()) {
 		for _, p := range b.replicas() {
-			noteSpace(p, b.logOf(p.ID()))
+			if log := b.logOf(p.ID()); log != nil { // a replica restores its snapshot before its log runs
+				noteSpace(p, log)
+			}
 			b.measureBacklogs(p)
 			now := b.options.Now()
 			if p.Tend(now); p.IsOverdue(now) || p.EndsWithRemoved() {
@@ -49,7 +51,7 @@ func (b *Broker) sendTime(p *replica.Replica, now time.Time) {
 // turns with them.
 func (b *Broker) logTrims(p *replica.Replica) {
 	here := b.batcherOf(p.ID())
-	if here == nil || !p.Policies().Trims() || !here.trimming.CompareAndSwap(false, true) {
+	if here == nil || !here.trimming.CompareAndSwap(false, true) {
 		return
 	}
 	b.spawn(func() {

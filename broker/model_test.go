@@ -32,7 +32,6 @@ type pair struct {
 	saved    [2]saved     // each replica's last snapshot
 	clock    atomic.Int64 // nanoseconds since 1970; it never shows the same twice
 	policy   protocol.Policy
-	logged   bool // the policy is in the log, and the nodes have views of the catalog
 
 	topics  map[string]*modelTopic
 	ids     map[[2]string]command.Result // by topic and id
@@ -62,25 +61,20 @@ type modelReader struct {
 }
 
 func TestReplicasAgreeWithEachOtherAndWithAModel(t *testing.T) {
-	t.Run("logged policies", func(t *testing.T) { checkModel(t, true) })
-	t.Run("without a view", func(t *testing.T) { checkModel(t, false) })
-}
-
-func checkModel(t *testing.T, logged bool) {
 	root := t.TempDir()
 	rapid.Check(t, func(r *rapid.T) {
-		p := &pair{T: r, logged: logged, topics: map[string]*modelTopic{}, ids: map[[2]string]command.Result{}}
+		p := &pair{T: r, topics: map[string]*modelTopic{}, ids: map[[2]string]command.Result{}}
 		for i := range p.replicas {
 			dir, err := os.MkdirTemp(root, "")
 			if err != nil {
 				r.Fatal(err)
 			}
-			f := p.open(t, newBroker, Options{Self: "self", Dir: dir, TailBytes: 500, Now: p.now, PackAllTopics: i == 1}) // without housekeeping: the model does it
+			f := openWithView(t, newBroker, Options{Self: "self", Dir: dir, TailBytes: 500, Now: p.now, PackAllTopics: i == 1}) // without housekeeping: the model does it
 			f.OpenPartition(0, &memoryLog{partition: f.ensureReplica(0)})
 			p.replicas[i] = f
 			defer f.Close()
 		}
-		p.edge = p.open(t, New, Options{Self: "edge", Dir: root, Peers: &directPeers{to: p.replicas[0].Broker}})
+		p.edge = openWithView(t, New, Options{Self: "edge", Dir: root, Peers: &directPeers{to: p.replicas[0].Broker}})
 		defer p.edge.Close()
 		p.setPolicy(0)
 		for _, selectors := range [][]string{{"a"}, {"a", "b.x"}, {"b.*"}, {"**"}, {"a", "**"}} {
@@ -97,14 +91,6 @@ func checkModel(t *testing.T, logged bool) {
 			}
 		}
 	})
-}
-
-// open returns a node that the caller closes.
-func (p *pair) open(t *testing.T, create func(Options) *Broker, o Options) *fixture {
-	if !p.logged {
-		return &fixture{Broker: create(o), t: t}
-	}
-	return openWithView(t, create, o)
 }
 
 func (p *pair) nodes() []*fixture { return []*fixture{p.replicas[0], p.replicas[1], p.edge} }
@@ -211,10 +197,8 @@ func (p *pair) setPolicy(events uint64) {
 	for _, f := range p.nodes() {
 		f.SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}, Policies: []protocol.Policy{p.policy}})
 	}
-	if p.logged {
-		sequence := p.replicas[0].ensureReplica(0).Policies().Sequence() + 1
-		p.apply((&command.PolicyChange{Sequence: sequence, Edits: []catalog.PolicyEdit{{Policy: p.policy}}}).Encode())
-	}
+	sequence := p.replicas[0].ensureReplica(0).Policies().Sequence() + 1
+	p.apply((&command.PolicyChange{Sequence: sequence, Rules: command.CurrentRules, Edits: []catalog.PolicyEdit{{Policy: p.policy}}}).Encode())
 }
 
 // trim lowers the limits of the policy. It never raises them: removals are not in the log, so after a crash old events

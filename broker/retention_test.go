@@ -66,7 +66,7 @@ func TestCompactionKeepsWhatIsRetained(t *testing.T) {
 }
 
 func TestSegmentsThatReplicasCompactDifferentlyHaveDifferentNames(t *testing.T) {
-	pair := replicasOf(t, newNodeWithoutView, Options{ScrubRate: -1}) // one log, but different catalogs
+	pair := replicasOf(t, newManualNode, Options{ScrubRate: -1}) // one compacts before a policy, the other after it
 	for _, topic := range []string{"a", "b.x", "b.x"} {
 		size := 1
 		if topic == "a" {
@@ -134,64 +134,62 @@ func TestAReaderFromBeforeAllTombstonesIsToldOfAGap(t *testing.T) {
 }
 
 func TestARestartKeepsWhatIsRetained(t *testing.T) {
-	inBothModes(t, func(t *testing.T, f *fixture) {
-		p := f.logs[0].partition
-		f.publish("keep", "0") // segment 1: alive
-		f.cutSegment()
-		f.publish("x", "1") // segment 2: x's oldest
-		f.cutSegment()
-		f.publish("x", "2")
-		f.publish("x", "3") // segment 3: x, retained
-		f.cutSegment()
-		f.publish("y", "1") // segment 4: y's
-		f.cutSegment()
-		f.publish("keep", "9")
-		state := snapOf(t, p)
-		cat := &catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}, Policies: []protocol.Policy{{Pattern: "x", MaxEvents: 2}}}
-		inSnapshot := len(f.logs[0].entries)
-		f.SetCatalog(cat)
-		f.logPolicies()
-		f.propose(command.EncodeDelete(time.Now().UnixNano(), "y"))
-		p.Probe().Trim(time.Now(), time.Now())
-		f.want(f.subscribe("earliest", "x"), "2", "3")
-		if err := p.Restore(state, ""); err != nil {
-			t.Fatal(err)
-		}
-		for i, entry := range f.logs[0].entries[inSnapshot:] {
-			p.Apply(uint64(inSnapshot+i+1), entry)
-		}
-		f.want(f.subscribe("earliest", "x"), "2", "3")
-	})
+	f := newManualFixture(t, time.Now)
+	p := f.logs[0].partition
+	f.publish("keep", "0") // segment 1: alive
+	f.cutSegment()
+	f.publish("x", "1") // segment 2: x's oldest
+	f.cutSegment()
+	f.publish("x", "2")
+	f.publish("x", "3") // segment 3: x, retained
+	f.cutSegment()
+	f.publish("y", "1") // segment 4: y's
+	f.cutSegment()
+	f.publish("keep", "9")
+	state := snapOf(t, p)
+	cat := &catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}, Policies: []protocol.Policy{{Pattern: "x", MaxEvents: 2}}}
+	inSnapshot := len(f.logs[0].entries)
+	f.SetCatalog(cat)
+	f.logPolicies()
+	f.propose(command.EncodeDelete(time.Now().UnixNano(), "y"))
+	p.Probe().Trim(time.Now(), time.Now())
+	f.want(f.subscribe("earliest", "x"), "2", "3")
+	if err := p.Restore(state, ""); err != nil {
+		t.Fatal(err)
+	}
+	for i, entry := range f.logs[0].entries[inSnapshot:] {
+		p.Apply(uint64(inSnapshot+i+1), entry)
+	}
+	f.want(f.subscribe("earliest", "x"), "2", "3")
 }
 
 func TestRetentionAfterASnapshotIsAGapAfterRestart(t *testing.T) {
-	inBothModes(t, func(t *testing.T, f *fixture) {
-		p := f.logs[0].partition
-		for i := 1; i <= 3; i++ {
-			f.publish("a", fmt.Sprint(i))
-		}
-		cursor := f.want(f.subscribe("earliest", "a"), "1", "2", "3")
-		for i := 4; i <= 6; i++ {
-			f.publish("a", fmt.Sprint(i))
-		}
-		f.cutSegment()
-		for i := 7; i <= 9; i++ {
-			f.publish("a", fmt.Sprint(i))
-		}
-		state := snapOf(t, p)
-		f.SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}, Policies: []protocol.Policy{{Pattern: "a", MaxEvents: 2}}})
-		f.logPolicies()
-		p.Probe().Trim(time.Now(), time.Now()) // removes the first segment
-		f.SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}})
-		if err := p.Restore(state, ""); err != nil {
-			t.Fatal(err)
-		}
-		f.want(f.subscribe(cursor, "a"), "gap a 4-6 expired", "7", "8", "9")
-		info, _ := f.Topic(context.Background(), "a")
-		if info.FirstOffset != 7 {
-			t.Errorf("first offset %d, want 7", info.FirstOffset)
-		}
-	})
+	f := newManualFixture(t, time.Now)
+	p := f.logs[0].partition
+	for i := 1; i <= 3; i++ {
+		f.publish("a", fmt.Sprint(i))
+	}
+	cursor := f.want(f.subscribe("earliest", "a"), "1", "2", "3")
+	for i := 4; i <= 6; i++ {
+		f.publish("a", fmt.Sprint(i))
+	}
+	f.cutSegment()
+	for i := 7; i <= 9; i++ {
+		f.publish("a", fmt.Sprint(i))
+	}
+	state := snapOf(t, p)
+	f.SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}, Policies: []protocol.Policy{{Pattern: "a", MaxEvents: 2}}})
+	f.logPolicies()
+	p.Probe().Trim(time.Now(), time.Now()) // removes the first segment
+	f.SetCatalog(&catalog.Catalog{ClusterID: testCluster, Partitions: [][]string{{"self"}}})
+	if err := p.Restore(state, ""); err != nil {
+		t.Fatal(err)
+	}
+	f.want(f.subscribe(cursor, "a"), "gap a 4-6 expired", "7", "8", "9")
+	info, _ := f.Topic(context.Background(), "a")
+	if info.FirstOffset != 7 {
+		t.Errorf("first offset %d, want 7", info.FirstOffset)
+	}
 }
 
 func TestAReaderOfAPatternIsToldOfForgottenTopics(t *testing.T) {
@@ -207,48 +205,46 @@ func TestAReaderOfAPatternIsToldOfForgottenTopics(t *testing.T) {
 }
 
 func TestWhatRetentionTookBeforeACrashIsAGapForAPattern(t *testing.T) {
-	inBothModes(t, func(t *testing.T, f *fixture) {
-		p := f.logs[0].partition
-		f.publish("a", "a1")
-		f.publish("b.x", "x1")
-		cursor := f.first("earliest")
-		if err := f.DeleteTopic(t.Context(), "a"); err != nil {
-			t.Fatal(err)
-		}
-		f.cutSegment()
-		state, entries := snapOf(t, p), len(f.logs[0].entries)
-		f.publish("b.x", "x2")
-		f.keepOne()
-		p.Probe().Trim(time.Now(), time.Now()) // removes the segment that the snapshot names
-		if err := p.Restore(state, ""); err != nil {
-			t.Fatal(err)
-		}
-		for i, entry := range f.logs[0].entries[entries:] {
-			p.Apply(uint64(entries+i+1), entry)
-		}
-		f.want(f.subscribe(cursor, "**"), "gap b.x 1-1 expired", "x2")
-		f.want(f.subscribe("earliest", "**"), "x2")
-	})
+	f := newManualFixture(t, time.Now)
+	p := f.logs[0].partition
+	f.publish("a", "a1")
+	f.publish("b.x", "x1")
+	cursor := f.first("earliest")
+	if err := f.DeleteTopic(t.Context(), "a"); err != nil {
+		t.Fatal(err)
+	}
+	f.cutSegment()
+	state, entries := snapOf(t, p), len(f.logs[0].entries)
+	f.publish("b.x", "x2")
+	f.keepOne()
+	p.Probe().Trim(time.Now(), time.Now()) // removes the segment that the snapshot names
+	if err := p.Restore(state, ""); err != nil {
+		t.Fatal(err)
+	}
+	for i, entry := range f.logs[0].entries[entries:] {
+		p.Apply(uint64(entries+i+1), entry)
+	}
+	f.want(f.subscribe(cursor, "**"), "gap b.x 1-1 expired", "x2")
+	f.want(f.subscribe("earliest", "**"), "x2")
 }
 
 func TestALogAppliedAgainUnderNewPoliciesHidesNoGap(t *testing.T) {
-	inBothModes(t, func(t *testing.T, f *fixture) {
-		p := f.logs[0].partition
-		state := snapOf(t, p)
-		f.publish("a", "a1")
-		f.publish("b.x", "x1")
-		f.publish("b.x", "x2")
-		cursor := f.first("earliest")
-		f.keepOne()
-		if err := p.Restore(state, ""); err != nil {
-			t.Fatal(err)
-		}
-		for i, entry := range f.logs[0].entries {
-			p.Apply(uint64(i+1), entry)
-		}
-		f.want(f.subscribe(cursor, "**"), "gap b.x 1-1 expired", "x2")
-		f.want(f.subscribe("earliest", "**"), "a1", "x2")
-	})
+	f := newManualFixture(t, time.Now)
+	p := f.logs[0].partition
+	state := snapOf(t, p)
+	f.publish("a", "a1")
+	f.publish("b.x", "x1")
+	f.publish("b.x", "x2")
+	cursor := f.first("earliest")
+	f.keepOne()
+	if err := p.Restore(state, ""); err != nil {
+		t.Fatal(err)
+	}
+	for i, entry := range f.logs[0].entries {
+		p.Apply(uint64(i+1), entry)
+	}
+	f.want(f.subscribe(cursor, "**"), "gap b.x 1-1 expired", "x2")
+	f.want(f.subscribe("earliest", "**"), "a1", "x2")
 }
 
 func TestAReaderOfALaggingReplicaMissesNoGapAtAnotherOne(t *testing.T) {

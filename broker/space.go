@@ -17,9 +17,6 @@ const measurePatience = 250 * time.Millisecond
 
 // noteSpace updates the free space on which a partition's backlogs depend.
 func noteSpace(p *replica.Replica, log Log) {
-	if !p.Policies().Holds() {
-		return
-	}
 	if disk := log.Disk(); disk != nil {
 		p.NoteSpace(disk.QuorumSpace())
 	}

@@ -18,12 +18,8 @@ type steppedFixture struct {
 }
 
 func newSteppedFixture(t testing.TB, policies ...protocol.Policy) *steppedFixture {
-	return steppedOn(newManualNode, t, policies...)
-}
-
-func steppedOn(node func(testing.TB, Options) *fixture, t testing.TB, policies ...protocol.Policy) *steppedFixture {
 	f := &steppedFixture{now: time.Unix(1_800_000_000, 0)}
-	f.fixture = node(t, Options{Self: "self", Now: func() time.Time { return f.now }}).lead(1, policies...).logPolicies()
+	f.fixture = newManualNode(t, Options{Self: "self", Now: func() time.Time { return f.now }}).lead(1, policies...).logPolicies()
 	f.p = f.logs[0].partition
 	return f
 }
@@ -31,12 +27,6 @@ func steppedOn(node func(testing.TB, Options) *fixture, t testing.TB, policies .
 // newManualFixture returns a broker of one partition without housekeeping, so that a test can act as the apply goroutine.
 func newManualFixture(t testing.TB, now func() time.Time, policies ...protocol.Policy) *fixture {
 	return newManualNode(t, Options{Self: "self", Now: now}).lead(1, policies...).logPolicies()
-}
-
-// inBothModes runs a test with a manual fixture, and again with one whose retention is not in its log.
-func inBothModes(t *testing.T, run func(t *testing.T, f *fixture)) {
-	t.Run("logged policies", func(t *testing.T) { run(t, newManualFixture(t, time.Now)) })
-	t.Run("without a view", func(t *testing.T) { run(t, newNodeWithoutView(t, Options{Self: "self"}).lead(1)) })
 }
 
 // store applies n events, to the topics that format yields for the numbers below distinct, in turn.

@@ -28,9 +28,8 @@ type Catalog struct {
 
 	Revocations *Revocations `json:"Revocations,omitempty"` // nil until the first one
 
-	policiesSince int64       // nanoseconds since 1970 when this node learned the policies
-	lookup        *policyTrie // nil, or stale, in a catalog whose Policies were set from outside
-	index         uint64      // of the log entry that produced this version; 0 after a snapshot
+	lookup *policyTrie // nil, or stale, in a catalog whose Policies were set from outside
+	index  uint64      // of the log entry that produced this version; 0 after a snapshot
 }
 
 // Node is a registered node.

@@ -13,31 +13,37 @@ const (
 	maxPolicyFieldBytes = 16 << 20
 )
 
+// Rules say how a partition applies its policies. A leader logs only [CurrentRules]. The earlier ones remain so that an
+// old log replays as it ran. A partition never returns to earlier rules.
+type Rules uint8
+
+const (
+	// RulesWithoutHolds apply every limit to every event. Their changes have neither holders nor WhenFull.
+	RulesWithoutHolds Rules = iota
+	// RulesWithoutTrims keep the unfinished events of the consumers that cause refusals, but not against age. A publish
+	// removes its topic's finished events.
+	RulesWithoutTrims
+	// RulesWithTrims make every webhook and consumer a holder. A held topic loses events only by a [Trim], or by a count
+	// or size limit that drops.
+	RulesWithTrims
+
+	CurrentRules = RulesWithTrims
+)
+
 // PolicyChange updates a partition's copy of the catalog's policies.
 type PolicyChange struct {
 	Sequence  uint64 // counts the partition's changes from 1; a change that is out of sequence is ignored
 	Revision  uint64 // orders the catalog versions that the policies come from
 	Suspended bool   // the resulting policies may be stale or incomplete, and must not remove events
+	Rules     Rules
 	Edits     []catalog.PolicyEdit
-
-	// Holds says that the change has the format of peer protocol 10, which adds Holders and the policies' WhenFull. From the
-	// first such change on, the partition keeps unfinished events, and all its changes have that format.
-	Holds   bool
-	Holders []Holder // edits
-
-	// Trims adds the rules of peer protocol 11 to Holds, also permanently: every webhook and consumer is a holder, and a held
-	// topic loses events only by a [Trim] or by a count or size limit that drops.
-	Trims bool
+	Holders   []Holder // edits
 }
 
 // Encode returns the log entry. It carries no time, so a policy change never ages events.
 func (c *PolicyChange) Encode() []byte {
 	entry := c.Append(appendHead(nil, SetPolicies, 0))
-	if c.Trims {
-		entry[0] = versionTrims
-	} else if c.Holds {
-		entry[0] += versionHolds
-	}
+	entry[0] = [...]byte{RulesWithoutHolds: version, RulesWithoutTrims: version + versionHolds, RulesWithTrims: versionTrims}[c.Rules]
 	return entry
 }
 
@@ -52,15 +58,26 @@ func (c *PolicyChange) Append(dst []byte) []byte {
 		}
 		dst = wire.AppendUvarints(dst, e.Policy.MaxEvents, e.Policy.MaxBytes)
 	}
-	if c.Holds {
+	if c.Rules != RulesWithoutHolds {
 		return c.appendHolds(dst)
 	}
 	return dst
 }
 
-// ReadPolicyChange decodes what [PolicyChange.Append] wrote. The result shares no memory with r.
-func ReadPolicyChange(r *wire.BinaryReader) PolicyChange {
-	c := PolicyChange{Sequence: r.Uvarint(), Revision: r.Uvarint(), Suspended: r.Byte() == 1}
+// rulesOf returns the rules of a policy change by the version of its entry.
+func rulesOf(v byte) Rules {
+	switch {
+	case v >= versionTrims:
+		return RulesWithTrims
+	case v > versionHolds:
+		return RulesWithoutTrims
+	}
+	return RulesWithoutHolds
+}
+
+// ReadPolicyChange decodes what [PolicyChange.Append] wrote under some rules. The result shares no memory with r.
+func ReadPolicyChange(r *wire.BinaryReader, rules Rules) PolicyChange {
+	c := PolicyChange{Sequence: r.Uvarint(), Revision: r.Uvarint(), Suspended: r.Byte() == 1, Rules: rules}
 	for range r.Count(maxPolicyEdits, 6) {
 		e := catalog.PolicyEdit{Delete: r.Byte() == 1}
 		for _, text := range []*string{&e.Policy.Pattern, &e.Policy.MaxAge, &e.Policy.Presence} {
@@ -68,6 +85,9 @@ func ReadPolicyChange(r *wire.BinaryReader) PolicyChange {
 		}
 		e.Policy.MaxEvents, e.Policy.MaxBytes = r.Uvarint(), r.Uvarint()
 		c.Edits = append(c.Edits, e)
+	}
+	if rules != RulesWithoutHolds {
+		c.readHolds(r)
 	}
 	return c
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // versionTrims is the version of the entries that need peer protocol 11: a [Trim], and a change of policies with
-// [PolicyChange.Trims], which has the layout of version 5.
+// [RulesWithTrims], which has the layout of version 5.
 const versionTrims = 7
 
 // TrimTopics is the kind of a [Trim].

@@ -18,7 +18,7 @@ func TestVersion7KeepsItsBytes(t *testing.T) {
 	if c, err := Decode([]byte(trimEntry), nil); err != nil || !reflect.DeepEqual(c.Trim, trim) {
 		t.Errorf("got %+v, %v, want %+v", c.Trim, err, trim)
 	}
-	change := PolicyChange{Sequence: 3, Revision: 9, Holds: true, Trims: true, Holders: []Holder{{"w", []string{"**"}}}}
+	change := PolicyChange{Sequence: 3, Revision: 9, Rules: RulesWithTrims, Holders: []Holder{{"w", []string{"**"}}}}
 	if got := string(change.Encode()); got != changeEntry {
 		t.Errorf("got the change %q, want %q", got, changeEntry)
 	}

@@ -17,13 +17,13 @@
 //	size       an up-to-date cursor holds more than positions
 //	bound      a full topic accepts a publish, or another one refuses it
 //	retained   a replica that has applied the log lacks an event that is not due, or has one that is
-//	unfinished under protocol 11, a limit removes an event that a webhook or consumer needs
-//	untrimmed  under protocol 11, an event that none of them needs stays beyond its limits
+//	unfinished a limit removes an event that a webhook or consumer needs
+//	untrimmed  an event that none of them needs stays beyond its limits
 //	unstable   a missing index page changes what a consumer reads
 //
 // Gaps may overlap, and with from_unknown include delivered events. A gap may be needless only for events that a replica has removed ahead
 // of its log, or that precede a lost quorum which the subscriber crosses. Only in such histories may a gap be late and
-// of unknown range. A start or removal from before peer protocol 7 may cause needless gaps too. Before epoch_changed, a
+// of unknown range. Before epoch_changed, a
 // subscriber whose last event a lost quorum has erased may get a gap with delivered events, or a notice of deletion.
 //
 // Histories are scripts, whose commands SCRIPTS.md lists.

@@ -47,9 +47,7 @@ func history(seed uint64) []string {
 	if seed%4 == 0 {
 		deck = append(deck, g.withConsumers()...)
 	} else if seed%4 == 2 {
-		deck = append(deck, g.withTrims()...)
-	} else if g.IntN(8) == 0 {
-		g.beforeUpgrade(deck, steps/2)
+		deck = append(deck, g.withWebhooks()...)
 	}
 	idleFrom := g.IntN(3 * steps)
 	for i := range steps {
@@ -70,24 +68,6 @@ func history(seed uint64) []string {
 		return withMisses(g.lines, seed)
 	}
 	return g.lines
-}
-
-// beforeUpgrade draws commands for a cluster that has an older node. There a subscriber gets only its first page,
-// because such a node compares clocks.
-func (g *generator) beforeUpgrade(deck []func(), steps int) {
-	g.add("protocol 6")
-	first := len(g.lines)
-	for range steps {
-		deck[g.IntN(len(deck))]()
-	}
-	drawn := slices.Clone(g.lines[first:])
-	g.lines = g.lines[:first]
-	for i, line := range drawn {
-		if !strings.HasPrefix(line, "poll") && !strings.HasPrefix(line, "stream") || strings.HasPrefix(drawn[i-1], "subscribe") {
-			g.add(line)
-		}
-	}
-	g.add("protocol 7")
 }
 
 // always is the weight from which every history has a kind of command.

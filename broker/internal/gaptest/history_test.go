@@ -27,12 +27,6 @@ func TestHistories(t *testing.T) {
 // shrink removes commands and words for as long as a violation of the same kind remains.
 func shrink(t *testing.T, commands []string, transcript string, v *violation) (string, *violation) {
 	accept := func(shorter []string) bool {
-		if slices.Contains(shorter, "protocol 6") && !slices.Contains(shorter, "protocol 7") {
-			return false // the rules apply only from the upgrade on
-		}
-		if slices.Contains(commands, "protocol 10") && !slices.Contains(shorter, "protocol 10") {
-			return false
-		}
 		text, found := run(t, shorter)
 		if found == nil || found.kind != v.kind {
 			return false

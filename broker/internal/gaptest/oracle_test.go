@@ -16,7 +16,6 @@ type oracle struct {
 	selections []selection
 	ledgers    map[string]*ledger // by topic
 	warned     map[string]int     // by selector: when it last got epoch_changed, as a serial number
-	imprecise  bool               // its start has no moment
 	notices    bool               // the subscriber has asked for notices of deletions
 }
 
@@ -55,7 +54,7 @@ func (o oracle) clone() oracle {
 
 // choose records a selection. A topic's start can move back, because an added selector may start on a replica that lags.
 func (o *oracle) choose(s selection) {
-	o.selections, o.imprecise = append(o.selections, s), o.imprecise || o.version.Load() < momentsVersion
+	o.selections = append(o.selections, s)
 	for topic, l := range o.ledgers {
 		l.from = min(l.from, s.from[s.routing.PartitionOf(topic)])
 		if first, _ := o.origin(topic); first == len(o.selections)-1 {
@@ -228,7 +227,7 @@ func (o *oracle) receiveGap(g *protocol.Gap) {
 		fail("wrong", "the log has no such loss: %+v", *g)
 	}
 	lost := e.events[:e.removed]
-	if !o.imprecise && len(l.missing(lost, l.from)) == 0 && !slices.ContainsFunc(lost, func(e *event) bool { return o.isUncertain(l, e) }) {
+	if len(l.missing(lost, l.from)) == 0 && !slices.ContainsFunc(lost, func(e *event) bool { return o.isUncertain(l, e) }) {
 		fail("false", "gap %s %d-%d, but nothing of that epoch was missed", g.Topic, g.From, g.To)
 	}
 	o.checkStart(g, l, e)
@@ -253,7 +252,7 @@ func (o *oracle) checkStart(g *protocol.Gap, l *ledger, e *epoch) {
 func (o *oracle) receiveUnknownGap(g *protocol.Gap) {
 	switch l := o.ledger(g.Topic); {
 	case g.Reason == protocol.GapDeleted && o.notices && l != nil && slices.ContainsFunc(o.truth.epochs[g.Topic], func(e *epoch) bool {
-		return e.purged || e.deleted > l.from || e.deleted > 0 && (o.imprecise || o.crossesLostQuorum(l))
+		return e.purged || e.deleted > l.from || e.deleted > 0 && o.crossesLostQuorum(l)
 	}):
 		return
 	case g.Reason == protocol.GapExpired && o.truth.doubtful:

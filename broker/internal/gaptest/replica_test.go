@@ -68,7 +68,7 @@ func (r *replica) open() {
 	}
 	c.mu.Unlock()
 	b.OpenPartition(r.id, r)
-	b.Retention().Settle(context.Background(), r.id)
+	b.Retention().Settle(r.id)
 	r.current.Store(true)
 }
 

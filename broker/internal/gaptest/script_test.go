@@ -163,8 +163,6 @@ func (w *world) execute(line string) {
 		w.aged.Add(int64(duration(a.words[0])))
 	case "wait":
 		time.Sleep(duration(a.words[0]))
-	case "protocol":
-		w.setProtocol(uint32(number(a.words[0])))
 	case "miss-pages":
 		w.t.Cleanup(paging.ForceMisses(w.dir, uint64(number(a.words[0]))))
 	case "scan":

@@ -12,12 +12,9 @@ import (
 	"github.com/pushd/pushd/protocol"
 )
 
-// trimsVersion is the first peer protocol version under which an event is finished before it is removed.
-const trimsVersion = 11
-
 // promises is what the script knows, whatever the logs say.
 type promises struct {
-	readers   readers // those that the cluster has confirmed under trimsVersion
+	readers   readers // those that the cluster has confirmed
 	shortDisk bool
 	broken    *violation // the first; background work commits entries too, and cannot end the script
 }
@@ -51,9 +48,6 @@ func isWebhook(nameOrID string) bool { return strings.HasPrefix(nameOrID, "w") }
 
 // promise records the catalog's readers, which all partitions have had time to log.
 func (w *world) promise() {
-	if w.version.Load() < trimsVersion {
-		return
-	}
 	w.truth.readers = readers{}
 	for _, hook := range w.storage[0].machine.Current().Webhooks {
 		w.truth.readers[hook.ID] = selectors(hook.Spec.Topics)
@@ -154,15 +148,12 @@ func (w *world) stopFor(d time.Duration) {
 	w.edge.start()
 }
 
-// withTrims begins a history with webhooks and consumers, and returns its further commands. Half of them begin under
-// protocol 10.
-func (g *generator) withTrims() []func() {
+// withWebhooks begins a history with webhooks and consumers, and returns its further commands.
+func (g *generator) withWebhooks() []func() {
 	deck := g.withConsumers()
 	g.readers, g.patterns = append(g.readers, "w1", "w1"), append(g.patterns, "**", "a.**")
 	g.consumer()
-	g.maybe(2, "protocol 11")
 	for _, c := range []choice{
-		{15, g.removal(func() { g.add("protocol 11") })},
 		{30, g.removal(func() { g.work(); g.add("wait 250ms") })},
 		{6, g.removal(func() { g.add("disk", g.pick("short", "ample")) })},
 		{4, g.removal(g.stop)},

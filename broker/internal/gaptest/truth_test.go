@@ -105,7 +105,7 @@ func (t *truth) apply(e entry) {
 		}
 	case command.SetPolicies:
 		p.policies, p.active = p.policies.EditPolicies(c.Policies.Edits, p.policies), !c.Policies.Suspended
-		p.sequence, p.trims = c.Policies.Sequence, p.trims || c.Policies.Trims
+		p.sequence = c.Policies.Sequence
 		p.editHolders(c.Policies.Holders)
 		t.each(e.partition, func(o *epoch) { o.limits = p.policies.LimitsOf(o.topic) })
 	case command.TrimTopics:
@@ -146,7 +146,7 @@ func (t *truth) expire(e *epoch) {
 	}
 }
 
-func (p *partitionTruth) sparesAge(topic string) bool { return p.trims && len(p.holders.of(topic)) > 0 }
+func (p *partitionTruth) sparesAge(topic string) bool { return len(p.holders.of(topic)) > 0 }
 
 func (t *truth) split(parent uint16) {
 	t.routing.Splits++
@@ -161,13 +161,6 @@ func (t *truth) noteRemovedEarly(partition uint16, serial int) {
 		if e.epoch.partition == partition && e.stored <= serial && e.due > serial && e.due != never {
 			t.rounded[id] = true
 		}
-	}
-}
-
-// noteUpgrade records that the removals so far are stamped by the replicas' clocks.
-func (t *truth) noteUpgrade() {
-	for id, e := range t.events {
-		t.rounded[id] = t.rounded[id] || e.due != never
 	}
 }
 

@@ -78,15 +78,6 @@ func (w *world) apply(n *node, entries int) {
 	}
 }
 
-func (w *world) setProtocol(version uint32) {
-	if w.version.Swap(version) < momentsVersion {
-		w.truth.noteUpgrade()
-	}
-	if version >= trimsVersion {
-		w.propagate(uint64(len(w.changes)))
-	}
-}
-
 func (w *world) elect(n *node) {
 	n.resume()
 	w.leader.Store(n)
@@ -99,7 +90,7 @@ func (w *world) runAhead(n *node) {
 	}
 	n.pause()
 	for _, r := range n.replicas {
-		n.broker().Retention().Settle(context.Background(), r.id)
+		n.broker().Retention().Settle(r.id)
 	}
 	n.full.Store(true)
 	time.Sleep(tick)

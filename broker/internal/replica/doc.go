@@ -21,7 +21,7 @@
 // # Concurrency
 //
 // Apply, Snapshot and Restore belong to one goroutine, and only they add events or move the position. Any goroutine may
-// call the rest. Several of those calls change the state too: expiry, sweeps, compaction, and a read that first
+// call the rest. Several of those calls change the state too: expiry, compaction, and a read that first
 // completes the removals that are due. No lock leaves the package, and a [Waker] is called without one. Lock order:
 // files, trimming, searching, mu. Nothing does I/O under mu, and no pointer to a topic outlives it.
 package replica

@@ -14,7 +14,7 @@ import (
 func TestEditedHoldersMatchLikeTheirSelectors(t *testing.T) {
 	selector := rapid.StringMatching(`(\$s\.)?((a|ab|a-|\*)\.){0,2}(a|ab|\*|\*\*)`)
 	rapid.Check(t, func(t *rapid.T) {
-		var h *holders
+		h := &holders{}
 		model := map[string][]string{}
 		for range 5 {
 			var change command.PolicyChange

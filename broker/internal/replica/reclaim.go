@@ -139,7 +139,7 @@ func (r *Reclaimer) restFor(bytes int64) time.Duration {
 // largestSegment returns the size up to which a segment's copy will fit once backlogs have made the disk short. It is below
 // that of a full segment only on a small disk.
 func (r *Reclaimer) largestSegment() int64 {
-	if !r.partition.Policies().Trims() {
+	if !r.partition.Policies().hasHolders() {
 		return math.MaxInt64
 	}
 	free, minimum := r.space()
@@ -175,7 +175,7 @@ func (r *Reclaimer) compactOne(now time.Time) (done bool, err error) {
 	}
 	part, least := int64(8), min(r.partition.scaled(leastGarbage), r.largestSegment()/8)
 	if now.Sub(r.tightAt) >= pressureKeep {
-		early := free < 4*minimum && r.partition.Policies().Trims() // garbage gives way before any backlog does
+		early := free < 4*minimum && r.partition.Policies().hasHolders() // garbage gives way before any backlog does
 		due := r.garbage() > r.partition.scaled(idleGarbage) || !r.isAmple()
 		list := r.cheapest(func(s *segment.Segment) bool {
 			return due && s.Wasteful(compactBelow) || early && s.Sealed() && s.Size-s.LiveBytes >= max(s.Size/4, least)

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -20,7 +19,7 @@ const (
 func newSmallReplica(t *testing.T, free int64) *diskReplica {
 	d := newDiskReplica(t)
 	d.p.segmentBytes, d.free = smallSegment, free
-	d.catalog = &catalog.Catalog{Policies: []protocol.Policy{{Pattern: "hot", MaxBytes: 2 * smallSegment}}}
+	d.setPolicy(protocol.Policy{Pattern: "hot", MaxBytes: 2 * smallSegment})
 	return d
 }
 

@@ -32,10 +32,16 @@ type diskReplica struct {
 }
 
 func newDiskReplica(t *testing.T) *diskReplica {
-	d := &diskReplica{fixture: newFixture(t), free: 1 << 40}
+	d := &diskReplica{fixture: newEmptyFixture(t), free: 1 << 40}
 	d.repairs = &Repairs{Running: t.Context(), Log: slog.New(slog.DiscardHandler)}
 	d.restart()
+	d.setPolicy(protocol.Policy{Pattern: "**"})
 	return d
+}
+
+func (d *diskReplica) setPolicy(policy protocol.Policy) {
+	c := command.PolicyChange{Sequence: d.p.Policies().Sequence() + 1, Rules: command.CurrentRules, Edits: []catalog.PolicyEdit{{Policy: policy}}}
+	d.propose(c.Encode())
 }
 
 // restart opens the replica again, from its last snapshot and the log.
@@ -178,7 +184,7 @@ func TestBusyReplicasEndTheirSegmentsAtTheSamePosition(t *testing.T) {
 
 func TestAFullDiskCompactsTheActiveSegmentOnceTheCopyFits(t *testing.T) {
 	d := newDiskReplica(t)
-	d.catalog = &catalog.Catalog{Policies: []protocol.Policy{{Pattern: "b.*", MaxEvents: 1}}}
+	d.setPolicy(protocol.Policy{Pattern: "b.*", MaxEvents: 1})
 	d.add("kept", strings.Repeat("k", 1<<20))
 	d.add("b.x", strings.Repeat("junk", 100<<10))
 	d.add("b.x", "new")

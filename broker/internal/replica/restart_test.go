@@ -36,6 +36,8 @@ func BenchmarkRestart(b *testing.B) {
 		filling.Go(func() {
 			slots <- struct{}{}
 			p := open(id)
+			change := command.PolicyChange{Sequence: 1, Rules: command.CurrentRules, Edits: p.Policies().EditsTo(policies)}
+			p.Apply(0, change.Encode())
 			p.stuff(b, int64(gib)<<30/partitions, &states[id])
 			p.Close()
 			<-slots

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -17,26 +15,21 @@ func TestARestoreBetweenTwoStepsOfRetentionIsHarmless(t *testing.T) {
 	p := f.p
 	f.store(10, 1, "a%d")
 	state := snapOf(t, p)
-	p.trimChanged(f.now.UnixNano())
+	p.trimChanged()
 	due := p.dueAges(f.now.Add(48 * time.Hour))
 	if err := p.Restore(state, ""); err != nil { // InstallSnapshot
 		t.Fatal(err)
 	}
 	for age := range due { // must not panic
-		p.trimAge(age, f.now.UnixNano(), f.now.UnixNano())
+		p.trimAge(age, f.now.UnixNano())
 	}
-}
-
-func (f *fixture) logPolicy(policy protocol.Policy) {
-	c := command.PolicyChange{Sequence: f.p.policies.logged.Load().sequence + 1, Edits: []catalog.PolicyEdit{{Policy: policy}}}
-	f.p.Apply(0, c.Encode())
 }
 
 func TestApplyLeavesAWidePolicyChangeToTheBackground(t *testing.T) {
 	const n = 10 * enforceChunk
 	f := newFixture(t)
 	f.store(2*n, n, "t.%d")
-	f.logPolicy(protocol.Policy{Pattern: "**", MaxEvents: 1})
+	f.logPolicies(nil, protocol.Policy{Pattern: "**", MaxEvents: 1})
 	if removed := 2*n - f.p.segments[0].Live; removed > enforceChunk {
 		t.Errorf("Apply trimmed %d topics, want at most %d", removed, enforceChunk)
 	}
@@ -55,19 +48,19 @@ func TestDeferredEnforcementRetainsTheSameEvents(t *testing.T) {
 		run := func(eager bool) []protocol.TopicInfo {
 			f, chance := newFixture(t), rand.New(rand.NewPCG(seed, 9))
 			for step := range 24 {
-				f.logPolicy(protocol.Policy{
+				f.logPolicies(nil, protocol.Policy{
 					Pattern: []string{"**", "a.*", "b.*", "a.99", "a.5", "b.12"}[chance.IntN(6)], MaxAge: []string{"", "", "4s"}[chance.IntN(3)],
 					MaxEvents: chance.Uint64N(9), MaxBytes: 100 * chance.Uint64N(4),
 				})
 				if eager {
-					f.p.policies.trim(f.now, f.p.LogTime())
+					f.p.policies.trim(f.p.LogTime())
 				} else if step == 21 && f.p.Restore(snapOf(t, f.p), "") != nil {
 					t.Fatal("cannot restore")
 				}
 				f.now = f.now.Add(time.Second)
 				f.store(chance.IntN(2*n), n, []string{"a.%d", "b.%d"}[chance.IntN(2)])
 			}
-			f.p.policies.trim(f.now, f.p.LogTime())
+			f.p.policies.trim(f.p.LogTime())
 			return f.p.List("", "", "", 2*n)
 		}
 		if !reflect.DeepEqual(run(true), run(false)) {

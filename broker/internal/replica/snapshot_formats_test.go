@@ -33,7 +33,7 @@ func TestEveryReleasedStateTrailerOpens(t *testing.T) {
 		"complete, segment lost":       {trailer: []byte{0, 1}, remove: true, err: segment.ErrDamaged},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := bare(t)
+			p := newEmptyFixture(t).p
 			defer p.Close()
 			p.Apply(1, entryOf("a", time.Now().UnixNano(), []byte("1")))
 			if err := p.Probe().CutSegment(); err != nil {

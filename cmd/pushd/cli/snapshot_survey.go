@@ -87,7 +87,7 @@ func (s *restoreSurvey) addPolicies(saved []protocol.Policy) {
 			return slices.ContainsFunc(s.change.before, func(b protocol.Policy) bool { return b.Pattern == p.Pattern })
 		})...)
 	}
-	s.policies = (&catalog.Catalog{Policies: s.change.after}).ReceivedAt(time.Now(), nil)
+	s.policies = (&catalog.Catalog{Policies: s.change.after}).Indexed(nil)
 }
 
 func (s *restoreSurvey) maxAge(topic string) time.Duration {

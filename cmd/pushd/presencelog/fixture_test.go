@@ -19,6 +19,8 @@ type partition struct {
 	brokertest.SoleLog
 	t           testing.TB
 	broker      *broker.Broker
+	catalog     *catalog.StateMachine
+	changes     uint64    // of the catalog
 	frozenUntil time.Time // it refuses entries until then, as during a split
 
 	mu         sync.Mutex // guards what follows
@@ -29,12 +31,28 @@ type partition struct {
 }
 
 func newPartition(t testing.TB, commitTime time.Duration) *partition {
-	p := &partition{t: t, commitTime: commitTime, broker: broker.New(broker.Options{Self: "self", Dir: t.TempDir()})}
+	p := &partition{t: t, commitTime: commitTime, catalog: catalog.NewStateMachine()}
+	p.changeCatalog(catalog.CreateCluster{ClusterID: "c", Partitions: 1, Node: catalog.PutNode{ID: "self"}})
+	p.changeCatalog(catalog.PutPolicy{Policy: loggedRoom().Policies[0]})
+	view := catalog.NewView(p.catalog, currentCatalog{})
+	p.check(view.Confirm(t.Context()))
+	p.broker = broker.New(broker.Options{Self: "self", Dir: t.TempDir(), Catalog: view})
 	t.Cleanup(p.broker.Close)
-	p.broker.SetCatalog(loggedRoom())
 	p.broker.Partition(0)
 	p.broker.OpenPartition(0, p)
 	return p
+}
+
+// currentCatalog is the log of a catalog that has no other node.
+type currentCatalog struct{ catalog.Log }
+
+func (currentCatalog) Applied() uint64                                            { return 0 }
+func (currentCatalog) LeaderIndex(context.Context, catalog.Proof) (uint64, error) { return 0, nil }
+
+func (p *partition) changeCatalog(c catalog.Command) {
+	p.changes++
+	refused, _ := p.catalog.Apply(p.changes, c.Encode()).(error)
+	p.check(refused)
 }
 
 func (p *partition) setCommitTime(d time.Duration) {

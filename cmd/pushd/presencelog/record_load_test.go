@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -16,10 +17,9 @@ func TestARecordContinuesAfterItsEventsHaveExpired(t *testing.T) {
 	}{{protocol.Policy{MaxEvents: 2}, 2}, {protocol.Policy{MaxAge: "1m"}, 0}} {
 		t.Run(fmt.Sprint(c.retained, " retained"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p, limited := newPartition(t, 0), loggedRoom()
+				p := newPartition(t, 0)
 				c.policy.Pattern = Prefix + "room"
-				limited.Policies = append(limited.Policies, c.policy)
-				p.broker.SetCatalog(limited)
+				p.changeCatalog(catalog.PutPolicy{Policy: c.policy})
 				p.check(p.newWriter().update(t.Context(), crowd(5), true, true))
 				time.Sleep(2 * time.Minute)
 				r := p.newWriter()

@@ -8,30 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/pushd/pushd/protocol"
 )
-
-// The binary never runs so, but a broker without [broker.Options.Catalog] is a released option.
-func TestABrokerWithoutAViewDeliversAndDeadLettersBeforeExpiry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newClusterWithoutView(t, 1, trusting)
-		defer c.close()
-		c.setPolicy(protocol.Policy{Pattern: "a", MaxAge: "4s"})
-		c.network.serve("a.example", always(200))
-		c.network.serve("b.example", down)
-		c.create(protocol.WebhookSpec{})
-		failing := c.create(protocol.WebhookSpec{URL: "https://b.example/"}).ID
-		c.publishMany("a", 10)
-		time.Sleep(3500 * time.Millisecond)
-		wantStrings(t, "dead letters before expiry", c.dead(failing), numbers(0, 9))
-		if got := c.Stats(); got.Delivered != 10 || got.Gaps != 0 {
-			t.Errorf("got %+v, want 10 deliveries and no gap", got)
-		}
-	})
-}
 
 func TestTheLogHasWhatAnOwnerDoesNotSee(t *testing.T) {
 	const address = "10.1.2.3:443"
