@@ -8,7 +8,18 @@ import (
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/auth"
+	"github.com/pushd/pushd/edge/limits"
 )
+
+// checkLocal keeps the clients of other hosts from a node without keys. It applies to the routes that would otherwise
+// need a credential.
+func (s *Server) checkLocal(r *http.Request, from *limits.Client) error {
+	err := s.origins.CheckLocal(r, from)
+	if err != nil && s.remoteClient.allow(time.Minute) {
+		s.log.Warn("request from another host rejected", "err", err)
+	}
+	return err
+}
 
 // serveAuthorized runs a route's handler for an authorized client. The client decides when its
 // body arrives, so the handler receives the body only while the credential is unchanged.
@@ -16,6 +27,9 @@ import (
 func (s *Server) serveAuthorized(w *tracker, r *http.Request, route *api.Route, h api.Handler) error {
 	if route.Public {
 		return s.servePublic(w, r, h)
+	}
+	if err := s.checkLocal(r, limits.ClientOf(r.Context())); err != nil {
+		return err
 	}
 	var body *guardedBody
 	for {

@@ -90,5 +90,5 @@ func TestOnlyTheListenersOwnErrorsEndAccepting(t *testing.T) {
 }
 
 func trustingLoopback(t *testing.T) Options {
-	return Options{Broker: newSite(t).options.Broker, loops: 1, Proxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}
+	return Options{Broker: newSite(t).options.Broker, loops: 1, AnyHost: true, Proxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}
 }

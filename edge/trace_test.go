@@ -115,7 +115,7 @@ func TestATraceNeverMakesAnEventsHeadersTooMany(t *testing.T) {
 func TestATracerLeavesPublishesOnTheLoop(t *testing.T) {
 	s, _ := newTracedSite(t)
 	w := s.newWorker(edgetest.NewLoop(t.Error).Loop).(*worker)
-	if w.Shortcut(httptest.NewRequest("POST", "/v1/topics/a/events", strings.NewReader("x"))) == nil {
+	if w.Shortcut(httptest.NewRequest("POST", "http://localhost/v1/topics/a/events", strings.NewReader("x"))) == nil {
 		t.Error("got no shortcut for a small publish")
 	}
 }

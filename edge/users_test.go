@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -107,14 +106,14 @@ func TestRepeatedRequestsOnOneConnectionCountForEachUser(t *testing.T) {
 func TestAClientWithoutANameIsItsAddress(t *testing.T) {
 	local := protocol.UserID{Addr: "127.0.0.1"}
 	forwarded := []string{"X-Forwarded-For", "192.0.2.7"}
-	direct := newSite(t)
+	direct := newSite(t, func(o *Options) { o.AnyHost = true })
 	direct.get("/readyz").want(200)
 	direct.get("/v1/events?topic=a", forwarded...).want(200)
 	direct.dialJSON("/v1/events?topic=a&member=ann").push()
 	direct.wantUser(local, "[poll] requests=1")
 	direct.wantUser(subject("ann"), "[websocket] connections=1 requests=1")
 
-	proxied := newSite(t, func(o *Options) { o.Proxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} })
+	proxied := newSite(t, trusting("127.0.0.0/8", 0))
 	proxied.get("/v1/events?topic=a", forwarded...).want(200)
 	proxied.get("/v1/topics", forwarded...).want(200)
 	proxied.get("/v1/events?topic=a").want(200)

@@ -2,7 +2,6 @@ package access
 
 import (
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -23,25 +22,17 @@ const preflightAge = "600"
 // Origins decides which web pages may use the node.
 type Origins struct {
 	Listed  []string // such as https://app.example.com or https://*.example.com; "*" allows all
-	AnyHost bool     // accept any Host header
+	AnyHost bool     // [Origins.CheckLocal] accepts every request
 	Cookies bool     // pages of trusted origins may send credentials, such as cookies
 
 	once   sync.Once
 	parsed []listedOrigin // Listed as of the first request
 }
 
-// Check refuses requests of web pages that may not use the node.
-func (o *Origins) Check(w http.ResponseWriter, r *http.Request) error {
-	if err := o.checkHost(r); err != nil {
-		return err
-	}
-	return o.checkOrigin(w, r)
-}
-
-// checkOrigin refuses requests of pages with a foreign origin. Otherwise any page could
+// Check refuses requests of pages with a foreign origin. Otherwise any page could
 // make the browsers of its visitors publish to a node on their own machine, or open
 // WebSockets, which CORS does not restrict.
-func (o *Origins) checkOrigin(w http.ResponseWriter, r *http.Request) error {
+func (o *Origins) Check(w http.ResponseWriter, r *http.Request) error {
 	origin := r.Header.Get("Origin")
 	if origin == "" {
 		return nil
@@ -60,27 +51,6 @@ func (o *Origins) checkOrigin(w http.ResponseWriter, r *http.Request) error {
 
 func errOrigin(origin string) error {
 	return protocol.OriginNotAllowed.Errorf("pages of %s may not use this node; allow the origin with --allow-origin", protocol.Quote(origin))
-}
-
-// checkHost protects a node without authentication from DNS rebinding: the owner of a
-// domain can let its name point to 127.0.0.1, and then its pages have the same origin as
-// the node. So the header Host must be an address, localhost or a name without a dot.
-func (o *Origins) checkHost(r *http.Request) error {
-	if o.AnyHost || slices.Contains(o.Listed, "*") {
-		return nil
-	}
-	if r.Header.Get("Origin") == "" && (r.Method != http.MethodGet || query.WantsUpgrade(r)) {
-		return nil
-	}
-	u := url.URL{Host: r.Host}
-	name := strings.ToLower(u.Hostname())
-	if _, err := netip.ParseAddr(name); err == nil || !strings.Contains(name, ".") || strings.HasSuffix(name, ".localhost") {
-		return nil
-	}
-	if o.listsHost(r.Host) {
-		return nil
-	}
-	return protocol.OriginNotAllowed.Errorf("authentication is off on this node, so browsers must address it as 127.0.0.1 or localhost; allow this name with --allow-origin %s", protocol.Quote("http://"+r.Host))
 }
 
 func (o *Origins) allowed(origin, host string) bool {

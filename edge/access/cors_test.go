@@ -24,9 +24,6 @@ func TestWhichPagesMayUseANode(t *testing.T) {
 		{of: named, method: http.MethodPost, host: "push.example.com", page: "null", refused: true},
 		{of: named, method: http.MethodGet, host: "push.example.com", page: foreign}, // the browser keeps the answer from the page
 		{of: &Origins{Listed: []string{"*"}, Cookies: true}, method: http.MethodPost, host: "push.example.com", page: foreign, lets: foreign},
-		{of: &Origins{}, method: http.MethodGet, host: "push.example.com", refused: true}, // which may be 127.0.0.1
-		{of: &Origins{}, method: http.MethodGet, host: "127.0.0.1:7070"},
-		{of: &Origins{Listed: []string{own}}, method: http.MethodGet, host: "push.example.com"},
 	} {
 		r := httptest.NewRequest(c.method, "/v1/events", nil)
 		r.Host = c.host

@@ -21,7 +21,7 @@ type Route struct {
 	Methods    map[string]Handler
 	Read       bool   // GET reads events, so an event loop answers it
 	Public     bool   // needs no authentication
-	AnyOrigin  bool   // Origin and Host are not checked, because a signature authorizes each request
+	AnyOrigin  bool   // Origin is not checked, because a signature authorizes each request
 	AdminTopic string // clients need the right admin to this system topic; "": the handler checks their rights
 	Guests     bool   // the handler also serves clients without a credential, if some topics are public
 

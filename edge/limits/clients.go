@@ -34,6 +34,7 @@ type Client struct {
 	Key       netip.Addr // the address that limits count it by, see key; the zero address: none
 	ViaProxy  bool       // it comes by a trusted HTTP proxy, so each request may have another client
 	readerKey netip.Addr // with ViaProxy: the key of the present reader
+	Remote    bool       // a PROXY header has named an address beyond loopback
 	Stream    bool       // it is an HTTP/2 stream, whose connection is counted already
 	HTTP2     bool       // it has negotiated HTTP/2 in its TLS handshake
 	Exceeded  Bound      // the limit because of which it is refused; it is not counted
@@ -46,6 +47,9 @@ func (o *Client) Refused() Bound {
 	}
 	return o.Exceeded
 }
+
+// IsRemote reports whether a PROXY header has named an address beyond loopback.
+func (o *Client) IsRemote() bool { return o != nil && o.Remote }
 
 // Address returns the client's address.
 func (o *Client) Address(c net.Conn) net.Addr {
@@ -79,7 +83,7 @@ func (g *Conns) NewClient(peer netip.Addr, told netip.AddrPort) *Client {
 	counts := g.MaxPerAddress > 0 || g.Logins
 	switch {
 	case told.IsValid():
-		o := &Client{Addr: net.TCPAddrFromAddrPort(told)}
+		o := &Client{Addr: net.TCPAddrFromAddrPort(told), Remote: !told.Addr().IsLoopback()}
 		if counts {
 			o.Key = key(told.Addr())
 		}

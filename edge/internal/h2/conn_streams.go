@@ -106,7 +106,7 @@ func (c *conn) streamClient() *limits.Client {
 	if c.client == nil {
 		c.client = &limits.Client{Stream: true, Addr: c.raw.Addr()}
 		if of := c.raw.Client; of != nil {
-			c.client.Key, c.client.ViaProxy = of.Key, of.ViaProxy
+			c.client.Key, c.client.ViaProxy, c.client.Remote = of.Key, of.ViaProxy, of.Remote
 		}
 	}
 	if c.client.ViaProxy {
