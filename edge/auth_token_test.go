@@ -74,10 +74,10 @@ func TestTheLoopServesOthersWhileATokenIsChecked(t *testing.T) {
 	}))
 	defer issuer.Close()
 	s := newSite(t, func(o *Options) {
-		o.loops, o.Auth = 1, openTestAuth(t, auth.Options{JWKSURL: issuer.URL}, testSecret, "")
+		o.loops, o.Auth = 1, openTestAuth(t, auth.Options{JWKSURL: issuer.URL, Issuer: "provider", Audience: "us"}, testSecret, "")
 	})
 	const path = "/v1/topics/a/events?wait=1ms"
-	known, answers := token(t, ann(mayAll)), make(chan answer)
+	known, answers := token(t, forUs(ann(mayAll))), make(chan answer)
 	go func() { answers <- s.get(path, bearer(tokenOf(t, `{"alg":"RS256","kid":"new"}`, `{"sub":"bob"}`))...) }()
 	<-asked
 	s.get(path, bearer(known)...).want(200)

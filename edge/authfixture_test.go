@@ -56,6 +56,12 @@ func ann(caps map[string][]string) jwt.MapClaims {
 	return jwt.MapClaims{"sub": "ann", "exp": in(3600), "cap": caps}
 }
 
+// forUs adds the issuer and the audience that the sites with a JWKS URL require.
+func forUs(c jwt.MapClaims) jwt.MapClaims {
+	c["iss"], c["aud"] = "provider", "us"
+	return c
+}
+
 // rewrite replaces a file by a new one, so that the change is seen even with the same time and size.
 func rewrite(t *testing.T, path, text string) {
 	t.Helper()

@@ -17,7 +17,7 @@ func TestAnUnavailableIssuerIsTemporaryOnEveryTransport(t *testing.T) {
 	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
 	defer issuer.Close()
 	s := newSite(t, func(o *Options) {
-		o.Auth, o.Limits.FailedLogins = openTestAuth(t, auth.Options{JWKSURL: issuer.URL}, testSecret, ""), 1
+		o.Auth, o.Limits.FailedLogins = openTestAuth(t, auth.Options{JWKSURL: issuer.URL, Issuer: "provider", Audience: "us"}, testSecret, ""), 1
 	})
 	text := tokenOf(t, `{"alg":"RS256","kid":"new"}`, `{"sub":"ann"}`)
 	for _, a := range []answer{
@@ -34,7 +34,7 @@ func TestAnUnavailableIssuerIsTemporaryOnEveryTransport(t *testing.T) {
 	if got := s.stream(followA, bearer(text)...).block(); !strings.Contains(got, `"code":"overloaded"`) || strings.Contains(got, "\nid:") {
 		t.Errorf("got %q, want only the error, since an unknown client gets no cursor", got)
 	}
-	c := s.dialAs("/v1/events", token(t, ann(mayAll)), wire.SubprotocolJSON)
+	c := s.dialAs("/v1/events", token(t, forUs(ann(mayAll))), wire.SubprotocolJSON)
 	c.send(fmt.Sprintf(`{"id":1,"refresh":{"token":%q}}`, text), `{"id":2,"ping":{}}`)
 	c.wantError(protocol.Overloaded)
 	c.wantPong()

@@ -139,13 +139,13 @@ func ExplainKeyError(err error, own bool) string {
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "no installed keys could decrypt"):
-		return "it has another cluster key than this node"
+		return "it has another cluster key than this node, or accepts no peer without one; give both nodes the same --cluster-key-file"
 	case strings.Contains(text, "encryption is not configured"):
-		return "it has a cluster key and this node has none; give this one the same with --cluster-key-file"
+		return "it requires a cluster key and this node has none; give both nodes the same --cluster-key-file"
 	case strings.Contains(text, "remote state is not encrypted"):
 		return "it has no cluster key and this node has one; give all nodes the same --cluster-key-file"
 	case own && strings.HasSuffix(text, "EOF"):
-		return "it closed the connection: it may have another cluster key than this node, or none"
+		return "it closed the connection: it may have another cluster key than this node, or none; give both nodes the same --cluster-key-file"
 	}
 	return ""
 }

@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -19,7 +20,7 @@ import (
 type Options struct {
 	HS256KeyFile  string // secrets for HS256 tokens
 	PublicKeyFile string // PEM: public keys for RSA, ECDSA and EdDSA tokens
-	JWKSURL       string // URL of an issuer's public keys
+	JWKSURL       string // URL of an issuer's public keys; requires Issuer and Audience
 	KeysFile      string // API keys, see [APIKey]
 	Issuer        string // the iss that a token must have; "": any
 	Audience      string // the aud that a token must have; "": any
@@ -29,7 +30,8 @@ type Options struct {
 	AudienceClaim string // the claim that replaces aud in tokens that have it; "": none
 	CapClaim      string // the claim with the permissions; "" means cap
 	RoleClaim     string // the claim with the roles of RoleCap; "" means scope
-	RoleNoSplit   bool   // a string in RoleClaim is one role, not names between spaces
+
+	AllowSamples bool // HS256KeyFile may have a secret that seems to be a published sample; for development
 
 	// These are entries of the form pattern=permission,permission, between commas or spaces.
 	Public     string // read permissions of everybody, even without a credential
@@ -94,7 +96,10 @@ func Open(o Options) (*Auth, error) {
 	if a.log == nil {
 		a.log = slog.New(slog.DiscardHandler)
 	}
-	a.secrets = keySource{setting: "auth-hs256-key-file", file: o.HS256KeyFile, parse: parseSecrets, lint: secretWarnings}
+	a.secrets = keySource{setting: "auth-hs256-key-file", file: o.HS256KeyFile, parse: parsePrivateSecrets, lint: secretWarnings}
+	if o.AllowSamples {
+		a.secrets.parse = parseSecrets
+	}
 	a.public = keySource{setting: "auth-public-key-file", file: o.PublicKeyFile, parse: parsePublicKeys, lint: publicKeyWarnings}
 	a.server = keySource{setting: "auth-keys-file", file: o.KeysFile, parse: a.loadAPIKeys}
 	a.issued = keySource{setting: "auth-jwks-url"}
@@ -108,9 +113,15 @@ func Open(o Options) (*Auth, error) {
 		if a.jwks, err = newJWKS(&a.issued, o.JWKSURL, o.JWKSAllowHTTP); err != nil {
 			return nil, &Error{a.issued.setting, err}
 		}
+		if o.Issuer == "" || o.Audience == "" {
+			return nil, &Error{a.issued.setting, errAnyTenant}
+		}
 	}
 	return a, nil
 }
+
+var errAnyTenant = errors.New("it requires both --auth-issuer and --auth-audience, because a provider can sign the tokens of other tenants and applications with the same keys; " +
+	"if its tokens have client_id or azp instead of aud, name that in --auth-audience-claim")
 
 // Error is an error in a setting.
 type Error struct {

@@ -225,9 +225,9 @@ func TestAnIssuersKeysAreFetchedWhenOneIsUnknown(t *testing.T) {
 	}
 	first := publicJWK(t, "one", edKey.Public())
 	i := newIssuer(t, first, map[string]string{"kty": "oct", "kid": "secret", "k": "AAAA"})
-	a := openTestAuth(t, Options{JWKSURL: i.URL}, "", "")
-	byOne := signed(t, jwt.SigningMethodEdDSA, edKey, "one", ann(nil))
-	byTwo := signed(t, jwt.SigningMethodES256, ecKey, "two", ann(nil))
+	a := openTestAuth(t, issuedBy(i.URL), "", "")
+	byOne := signed(t, jwt.SigningMethodEdDSA, edKey, "one", forUs(ann(nil)))
+	byTwo := signed(t, jwt.SigningMethodES256, ecKey, "two", forUs(ann(nil)))
 	if _, err := a.known(byOne); err != errUnknownKey {
 		t.Errorf("before the keys are fetched: got %v, want %v", err, errUnknownKey)
 	}
@@ -247,7 +247,7 @@ func TestAnIssuersKeysAreFetchedWhenOneIsUnknown(t *testing.T) {
 	i.body.Store("")
 	a.jwks.asked = time.Time{}
 	a.askIssuer(t.Context(), "")
-	if _, err := a.Identify(t.Context(), signed(t, jwt.SigningMethodES256, ecKey, "two", jwt.MapClaims{"exp": in(99)})); err != nil {
+	if _, err := a.Identify(t.Context(), signed(t, jwt.SigningMethodES256, ecKey, "two", forUs(jwt.MapClaims{"exp": in(99)}))); err != nil {
 		t.Errorf("while the issuer is down: got %v, want nil", err)
 	}
 	revoked := 0

@@ -35,11 +35,13 @@ func TestDiscoveryFollowsOnlySafeURLs(t *testing.T) {
 		{"http://id.example/d", "http://id.example/k", true, true},
 		{"https://id.example/d", "https://id.example/d", false, false},
 	} {
-		a := openTestAuth(t, Options{JWKSURL: c.discovery, JWKSAllowHTTP: c.allowHTTP}, "", "")
+		o := issuedBy(c.discovery)
+		o.JWKSAllowHTTP = c.allowHTTP
+		a := openTestAuth(t, o, "", "")
 		site := documents{c.keys: map[string]any{"keys": []any{publicJWK(t, "k", key.Public())}}}
 		site[c.discovery] = map[string]string{"jwks_uri": c.keys}
 		a.jwks.client.Transport = site
-		if _, err := a.Identify(t.Context(), signed(t, jwt.SigningMethodES256, key, "k", ann(nil))); (err == nil) != c.want {
+		if _, err := a.Identify(t.Context(), signed(t, jwt.SigningMethodES256, key, "k", forUs(ann(nil)))); (err == nil) != c.want {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}
@@ -51,9 +53,9 @@ func TestAnRSAKeyVerifiesEveryRSAAlgorithmUnlessItNamesOne(t *testing.T) {
 	for _, named := range []string{"", "RS256", "PS256"} {
 		public := publicJWK(t, "k", key.Public())
 		public["alg"] = named
-		a := openTestAuth(t, Options{JWKSURL: newIssuer(t, public).URL}, "", "")
+		a := openTestAuth(t, issuedBy(newIssuer(t, public).URL), "", "")
 		for _, alg := range rsaAlgorithms {
-			if _, err := a.Identify(t.Context(), signed(t, alg.method, key, "k", ann(nil))); (err == nil) != (named == "" || named == alg.name) {
+			if _, err := a.Identify(t.Context(), signed(t, alg.method, key, "k", forUs(ann(nil)))); (err == nil) != (named == "" || named == alg.name) {
 				t.Errorf("%s with a key for %q: got %v", alg.name, named, err)
 			}
 		}

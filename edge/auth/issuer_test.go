@@ -29,11 +29,11 @@ func (i *issuer) RoundTrip(*http.Request) (*http.Response, error) {
 func (i *issuer) rotate(t *testing.T, kid string) string {
 	public, private, _ := ed25519.GenerateKey(nil)
 	i.publish(publicJWK(t, kid, public))
-	return signed(t, jwt.SigningMethodEdDSA, private, kid, jwt.MapClaims{"iat": in(0), "exp": in(86400)})
+	return signed(t, jwt.SigningMethodEdDSA, private, kid, forUs(jwt.MapClaims{"iat": in(0), "exp": in(86400)}))
 }
 
 func runWithIssuer(t *testing.T, i *issuer) (a *Auth, want func(what, token string, code protocol.Code)) {
-	a = openTestAuth(t, Options{JWKSURL: "https://issuer.example/jwks"}, "", "")
+	a = openTestAuth(t, issuedBy("https://issuer.example/jwks"), "", "")
 	a.jwks.client.Transport = i
 	go a.Run(t.Context())
 	synctest.Wait()

@@ -24,25 +24,19 @@ type policy struct {
 	tokens   []grant            // for every token: public, and the defaults without {sub}
 	personal map[string]rights  // the defaults with {sub}, by pattern
 	roles    map[string]capJSON // patterns may have {sub}
-	noSplit  bool               // see [Options.RoleNoSplit]
 }
 
 func newPolicy(o Options) (policy, error) {
-	p := policy{names: claimNames{cap: o.CapClaim, audience: o.AudienceClaim}, personal: map[string]rights{}, roles: map[string]capJSON{}, noSplit: o.RoleNoSplit}
+	p := policy{names: claimNames{cap: o.CapClaim, audience: o.AudienceClaim}, personal: map[string]rights{}, roles: map[string]capJSON{}}
 	for _, s := range []struct {
 		setting, text string
 		add           func(pattern string, names []string) error
-		trustsIssuer  bool
 	}{
-		{"auth-public", o.Public, p.addPublic, false},
-		{"auth-default-cap", o.DefaultCap, p.addDefault, true},
-		{"auth-role-cap", o.RoleCap, p.addRole, true},
+		{"auth-public", o.Public, p.addPublic},
+		{"auth-default-cap", o.DefaultCap, p.addDefault},
+		{"auth-role-cap", o.RoleCap, p.addRole},
 	} {
-		err := eachEntry(s.text, s.add)
-		if err == nil && s.text != "" && s.trustsIssuer && o.JWKSURL != "" && (o.Issuer == "" || o.Audience == "") {
-			err = errors.New("with --auth-jwks-url it requires both --auth-issuer and --auth-audience; otherwise the users of other tenants and applications would get these permissions")
-		}
-		if err != nil {
+		if err := eachEntry(s.text, s.add); err != nil {
 			return p, &Error{s.setting, err}
 		}
 	}
@@ -148,11 +142,11 @@ func expand(pattern, subject string) (_ protocol.Selector, ok bool) {
 	return s, err == nil && (subject != "" || !strings.Contains(pattern, subPlaceholder))
 }
 
-// rolesOf returns the configured roles that a claim names. A string is names between spaces, as
-// in scope (RFC 8693 §4.2), unless it is a role itself: some providers send a user's only role so.
+// rolesOf returns the configured roles that a claim names. A string is one role, since some
+// providers send a user's only role so. Only scope (RFC 8693 §4.2) and scp have names between spaces.
 func (p *policy) rolesOf(claim rolesClaim) []string {
 	names := slices.Clone(claim.names)
-	if p.noSplit || p.roles[claim.text] != nil {
+	if p.names.roles != "scope" && p.names.roles != "scp" || p.roles[claim.text] != nil {
 		names = append(names, claim.text)
 	} else {
 		names = append(names, strings.Fields(claim.text)...)

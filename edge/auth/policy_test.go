@@ -107,20 +107,21 @@ func TestMalformedClaimsAreRejected(t *testing.T) {
 func TestUnsafePermissionSettingsAreRejected(t *testing.T) {
 	const keys = "https://issuer.example/keys"
 	for o, want := range map[Options]string{
-		{Public: "a=pub"}:                                    "only the read permissions",
-		{Public: "a=*"}:                                      "only the read permissions",
-		{Public: "$**=sub"}:                                  "system topics",
-		{Public: "a.{sub}=sub"}:                              "--auth-default-cap",
-		{Public: "scores.**"}:                                "pattern=permissions",
-		{DefaultCap: "a.{email}=sub"}:                        "only placeholder",
-		{DefaultCap: "${sub}=*"}:                             "system topic",
-		{DefaultCap: "a=sub", JWKSURL: keys, Issuer: "us"}:   "--auth-audience",
-		{RoleCap: "r/a=sub", JWKSURL: keys, Audience: "app"}: "--auth-issuer",
-		{RoleCap: "a=sub"}:                                   "role/pattern",
-		{RoleClaim: "roles"}:                                 "--auth-role-cap",
-		{AudienceClaim: "azp"}:                               "requires --auth-audience",
-		{CapClaim: "sub"}:                                    "another meaning",
-		{JWKSURL: "http://issuer.example/keys"}:              "--auth-jwks-allow-http",
+		{Public: "a=pub"}:                       "only the read permissions",
+		{Public: "a=*"}:                         "only the read permissions",
+		{Public: "$**=sub"}:                     "system topics",
+		{Public: "a.{sub}=sub"}:                 "--auth-default-cap",
+		{Public: "scores.**"}:                   "pattern=permissions",
+		{DefaultCap: "a.{email}=sub"}:           "only placeholder",
+		{DefaultCap: "${sub}=*"}:                "system topic",
+		{JWKSURL: keys}:                         "--auth-issuer and --auth-audience",
+		{JWKSURL: keys, Issuer: "us"}:           "--auth-audience",
+		{JWKSURL: keys, Audience: "app"}:        "--auth-issuer",
+		{RoleCap: "a=sub"}:                      "role/pattern",
+		{RoleClaim: "roles"}:                    "--auth-role-cap",
+		{AudienceClaim: "azp"}:                  "requires --auth-audience",
+		{CapClaim: "sub"}:                       "another meaning",
+		{JWKSURL: "http://issuer.example/keys"}: "--auth-jwks-allow-http",
 	} {
 		if _, err := Open(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v, want %s", o, err, want)

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"crypto/ed25519"
 	"encoding/base64"
 	"fmt"
 	"strings"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/pushd/pushd/protocol"
 )
 
 // subscribable lists the topics among a, b and c to which a principal may subscribe.
@@ -20,25 +23,53 @@ func subscribable(p *Principal) (topics string) {
 	return topics
 }
 
-func TestAStringThatIsARoleIsNotSplit(t *testing.T) {
-	for claim, want := range map[string][2]string{ // by default, and with RoleNoSplit
+func TestAStringIsOneRoleExceptInScopeAndScp(t *testing.T) {
+	for claim, want := range map[string]struct{ role, scope string }{
 		`"Billing Admin"`:     {"b", "b"},
 		`["Billing Admin"]`:   {"b", "b"},
 		`"Admin"`:             {"a", "a"},
-		`"Sales Admin"`:       {"a", ""},
+		`"Sales Admin"`:       {"", "a"},
+		`["Sales Admin"]`:     {"", ""},
 		`{"Admin":false}`:     {"", ""},
 		`[7,{},null,"Admin"]`: {"a", "a"},
 		`true`:                {"", ""},
 	} {
-		for i, noSplit := range []bool{false, true} {
-			a := openTestAuth(t, Options{RoleClaim: "role", RoleCap: "Admin/a=sub Billing%20Admin/b=sub", RoleNoSplit: noSplit}, testSecret, "")
-			p, err := a.known(tokenWith(t, `"role":`+claim))
+		for name, want := range map[string]string{"role": want.role, "scope": want.scope, "scp": want.scope} {
+			a := openTestAuth(t, Options{RoleClaim: name, RoleCap: "Admin/a=sub Billing%20Admin/b=sub"}, testSecret, "")
+			p, err := a.known(tokenWith(t, `"`+name+`":`+claim))
 			if err != nil {
-				t.Errorf("role %s: %v", claim, err)
-			} else if got := subscribable(p); got != want[i] {
-				t.Errorf("role %s, RoleNoSplit %v: got %q, want %q", claim, noSplit, got, want[i])
+				t.Errorf("%s %s: %v", name, claim, err)
+			} else if got := subscribable(p); got != want {
+				t.Errorf("%s %s: got %q, want %q", name, claim, got, want)
 			}
 		}
+	}
+}
+
+// issuedBy returns the options for a provider's keys. Its tokens need [forUs].
+func issuedBy(url string) Options { return Options{JWKSURL: url, Issuer: "provider", Audience: "us"} }
+
+func forUs(c jwt.MapClaims) jwt.MapClaims {
+	c["iss"], c["aud"] = "provider", "us"
+	return c
+}
+
+func TestAProvidersTokenMustBeForThisTenantAndApplication(t *testing.T) {
+	public, private, _ := ed25519.GenerateKey(nil)
+	o := issuedBy(newIssuer(t, publicJWK(t, "k", public)).URL)
+	o.AudienceClaim = "client_id"
+	a := openTestAuth(t, o, "", "")
+	for _, c := range []struct {
+		issuer, claim, audience string
+		want                    protocol.Code
+	}{
+		{"provider", "aud", "us", ""},
+		{"provider", "client_id", "us", ""},
+		{"provider", "aud", "them", protocol.BadToken},
+		{"tenant", "aud", "us", protocol.BadToken},
+	} {
+		_, err := a.Identify(t.Context(), signed(t, jwt.SigningMethodEdDSA, private, "k", jwt.MapClaims{"exp": in(60), "iss": c.issuer, c.claim: c.audience}))
+		wantCode(t, fmt.Sprint(c), err, c.want)
 	}
 }
 

@@ -1,7 +1,9 @@
 package auth
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/pushd/pushd/protocol/input"
 )
@@ -20,6 +22,15 @@ func parseSecrets(raw []byte) (keys []*authKey, err error) {
 		keys = append(keys, NewKey(AlgHS256, "", material, material))
 	}
 	return keys, nil
+}
+
+// parsePrivateSecrets is parseSecrets, but refuses a secret that others know.
+func parsePrivateSecrets(raw []byte) ([]*authKey, error) {
+	secrets, _, _ := input.HS256Secrets(raw) // parseSecrets reports any error
+	if slices.ContainsFunc(secrets, input.Secret.SeemsSample) {
+		return nil, errors.New("a secret seems to be a published sample, so anybody could sign tokens; replace it with one from pushctl keygen")
+	}
+	return parseSecrets(raw)
 }
 
 func secretWarnings(raw []byte) []string {

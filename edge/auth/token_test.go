@@ -54,17 +54,17 @@ func TestATokenIsTriedByFewKeys(t *testing.T) {
 	for i, k := range signers {
 		set = append(set, publicJWK(t, fmt.Sprint(i), &k.PublicKey))
 	}
-	a := openTestAuth(t, Options{JWKSURL: newIssuer(t, set...).URL}, "", "")
+	a := openTestAuth(t, issuedBy(newIssuer(t, set...).URL), "", "")
 	last := signers[maxTried]
-	if _, err := a.Identify(t.Context(), signed(t, jwt.SigningMethodES256, last, fmt.Sprint(maxTried), ann(nil))); err != nil {
+	if _, err := a.Identify(t.Context(), signed(t, jwt.SigningMethodES256, last, fmt.Sprint(maxTried), forUs(ann(nil)))); err != nil {
 		t.Errorf("with a kid: got %v, want nil", err)
 	}
 	if issued, _ := a.candidates("ES256", "3"); len(issued) != 1 {
 		t.Errorf("a kid: got %d keys to try, want 1", len(issued))
 	}
-	_, err := a.known(signed(t, jwt.SigningMethodES256, last, "3", ann(nil)))
+	_, err := a.known(signed(t, jwt.SigningMethodES256, last, "3", forUs(ann(nil))))
 	wantCode(t, "another key's kid", err, protocol.BadToken)
-	_, err = a.known(signed(t, jwt.SigningMethodES256, last, "", ann(nil)))
+	_, err = a.known(signed(t, jwt.SigningMethodES256, last, "", forUs(ann(nil))))
 	wantCode(t, "without a kid, of many keys", err, protocol.BadToken)
 	if err != nil && !strings.Contains(err.Error(), "kid") {
 		t.Errorf("without a kid, of many keys: got %v, want it to say what is missing", err)

@@ -30,6 +30,10 @@ func startGuidesCaddy(t *testing.T, nodes []*harness.Process) *harness.Process {
 	return proxy.Serve(p, config, "run", "--adapter", "caddyfile", "--config")
 }
 
+func startEveryProxy(t *testing.T, nodes ...*harness.Process) []*harness.Process {
+	return []*harness.Process{proxy.StartGeneratedNginx(t, nodes), proxy.StartGeneratedHAProxy(t, nodes), startGuidesCaddy(t, nodes)}
+}
+
 // streamsPerProxy puts a stream on each node, and stays below a browser's six connections per host.
 const streamsPerProxy = 4
 
@@ -58,7 +62,7 @@ type proxiedPage struct {
 func openProxiedPage(t *testing.T, nodes []*harness.Process) *proxiedPage {
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, eventSourcePage) }))
 	t.Cleanup(site.Close)
-	p := &proxiedPage{t: t, proxies: []*harness.Process{proxy.StartGeneratedNginx(t, nodes), proxy.StartGeneratedHAProxy(t, nodes), startGuidesCaddy(t, nodes)}}
+	p := &proxiedPage{t: t, proxies: startEveryProxy(t, nodes...)}
 	p.tab = browser.Start(t).OpenPage(t, site.URL)
 	if err := p.tab.WaitFor("loaded"); err != nil {
 		t.Fatal(err)

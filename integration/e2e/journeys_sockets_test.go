@@ -109,7 +109,7 @@ func issuer(t *testing.T, dir string) map[string]string {
 		_ = json.NewEncoder(w).Encode(map[string]any{"keys": []any{map[string]string{"kty": "OKP", "crv": "Ed25519", "alg": "EdDSA", "kid": "1", "x": text(public)}}})
 	}))
 	t.Cleanup(server.Close)
-	claims := fmt.Sprintf(`{"sub":"ann","exp":%d,"cap":{"**":["*"],"$**":["admin"]}}`, time.Now().Add(time.Hour).Unix())
+	claims := fmt.Sprintf(`{"sub":"ann","iss":"provider","aud":"pushd","exp":%d,"cap":{"**":["*"],"$**":["admin"]}}`, time.Now().Add(time.Hour).Unix())
 	signed := text([]byte(`{"alg":"EdDSA","typ":"JWT","kid":"1"}`)) + "." + text([]byte(claims))
 	return map[string]string{"issuer.pem": file, "issuer.jwks": server.URL, "issuer.token": signed + "." + text(ed25519.Sign(private, []byte(signed)))}
 }

@@ -71,7 +71,7 @@ func startPusherNodes(t *testing.T, apps []pusher.App) (nodes []*harness.Process
 		t.Cleanup(p.End)
 		n, err := node.Start(context.Background(), node.Config{
 			NodeName: p.Name, Role: role, DataDir: t.TempDir(), ClientAddr: p.Client, PeerAddr: harness.FreeAddr(t), GossipAddr: harness.FreeAddr(t), Join: join,
-			PusherApps: apps, WebhookAllowHTTP: true, WebhookAllowPrivate: true, Limits: node.Limits{EventBytes: 100_000}, Partitions: 1,
+			PusherApps: apps, InsecureNoAuth: true, WebhookAllowHTTP: true, WebhookAllowPrivate: true, Limits: node.Limits{EventBytes: 100_000}, Partitions: 1,
 			Log: slog.New(slog.NewTextHandler(p.Stderr, nil)),
 		})
 		if err != nil {

@@ -49,7 +49,7 @@ func startAgent(b *testing.B, binary string, o agentOptions) *agent {
 	args = append(args, "--node-name", o.name, "--data-dir", o.dataDir,
 		"--client-addr", a.addr, "--peer-addr", peer, "--gossip-addr", a.gossip, "--health-addr", a.health)
 	if s := o.secure; s != nil {
-		args = append(args, "--tls-cert-file", s.cert, "--tls-key-file", s.key, "--auth-hs256-key-file", s.secretFile)
+		args = append(args, "--tls-cert-file", s.cert, "--tls-key-file", s.key, "--auth-hs256-key-file", s.secretFile, "--insecure-cluster")
 	}
 	if o.zones != loopback {
 		o.zones.forward(b, peer)

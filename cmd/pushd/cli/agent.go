@@ -45,7 +45,7 @@ func runAgent(c *cli.Context, talk *logqueue.Queue) error {
 	if c.Command.Name == "join" && len(cfg.Join) == 0 {
 		return usage.New("specify at least one member's gossip address, such as 10.0.0.1:7342", "pushctl agent join --help")
 	}
-	if err := cfg.LoadLists(); err != nil {
+	if err := cfg.Validate(); err != nil {
 		return err
 	}
 	level, err := cfg.Level()
@@ -53,7 +53,6 @@ func runAgent(c *cli.Context, talk *logqueue.Queue) error {
 		return err
 	}
 	cfg.Log, cfg.Settings = talk.Logger(level), cfg.Described()
-	cfg.LogWarnings(cfg.Log)
 	config.ApplyMemoryLimit(os.DirFS("/"))
 	ctx, cancel := context.WithCancel(c.Context)
 	var small sync.WaitGroup

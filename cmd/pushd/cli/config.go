@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -14,7 +12,6 @@ import (
 	"github.com/pushd/pushd/cmd/pushd/internal/config/keyfile"
 	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/edge/auth"
-	"github.com/pushd/pushd/protocol/input"
 )
 
 func configCommand() *cli.Command {
@@ -29,7 +26,7 @@ func configCommand() *cli.Command {
 			},
 			{
 				Name: "check", Usage: "validate a configuration file together with the environment and flags", ArgsUsage: "[FILE]",
-				Description: "Exits with 2 if a node would not start, or would warn about a setting that is unsafe or has no effect.",
+				Description: "Exits with 2 if a node would not start, because a setting is invalid, unsafe or without effect.",
 				Flags:       config.Flags(), Action: checkConfig,
 			},
 			{
@@ -56,23 +53,12 @@ func checkConfig(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	err = cfg.Validate()
-	problems := cfg.Problems
-	if err != nil {
-		problems = append(problems, err.Error())
-	}
-	if _, err := readCertificates(cfg.WebhookCAFile); err != nil {
-		problems = append(problems, "--webhook-ca-file: "+err.Error())
-	}
-	if len(problems) > 0 {
-		return usage.New(strings.Join(problems, "\n"), "pushctl config docs")
+	if err := cfg.Validate(); err != nil {
+		return err
 	}
 	// Opening the key files logs their doubtful lines, which may be intended and do not fail the check.
 	if _, err := auth.Open(auth.Options{HS256KeyFile: cfg.AuthHS256KeyFile, PublicKeyFile: cfg.AuthPublicKeyFile, Log: slog.New(logFormat(c.App.ErrWriter, nil))}); err != nil {
 		return err
-	}
-	if hasSampleSecret(cfg.AuthHS256KeyFile) {
-		return usage.New("--auth-hs256-key-file: a secret seems to be a published sample, so anybody could sign tokens; replace it with one from pushctl keygen", "pushctl config docs")
 	}
 	count, all := cfg.Count()
 	if path == "" {
@@ -80,13 +66,6 @@ func checkConfig(c *cli.Context) error {
 	}
 	_, err = fmt.Fprintf(c.App.Writer, "%s is fine: %d settings\n", path, count)
 	return err
-}
-
-// hasSampleSecret reports whether an HS256 key file has a sample among its secrets. Errors are left to [auth.Open].
-func hasSampleSecret(path string) bool {
-	raw, _ := input.ReadBytes(path)
-	secrets, _, _ := input.HS256Secrets(raw)
-	return slices.ContainsFunc(secrets, input.Secret.SeemsSample)
 }
 
 func showConfig(c *cli.Context, p *printer) error {

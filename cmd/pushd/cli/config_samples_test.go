@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-func TestASampleSecretFailsTheConfigCheck(t *testing.T) {
+func TestASampleSecretIsRefused(t *testing.T) {
+	t.Chdir(t.TempDir())
 	for secret, want := range map[string]int{
 		"replace-this-with-a-long-random-secret-value":                 exitUsage,
 		"change-me-in-production-please-0000":                          exitUsage,
@@ -22,6 +23,9 @@ func TestASampleSecretFailsTheConfigCheck(t *testing.T) {
 			code, _, talk := pushd("", "config", "check", flag)
 			if code != want || strings.Contains(talk, "published sample") != (want != exitOK) || strings.Contains(talk, secret) {
 				t.Errorf("%s with %s: got the status %d and %q, want %d", flag, secret, code, talk, want)
+			}
+			if want != exitOK {
+				wantAgentToRefuse(t, flag, "published sample")
 			}
 		}
 	}

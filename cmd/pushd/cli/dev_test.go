@@ -39,7 +39,7 @@ func startDevCommand(t *testing.T, flags string) (out string) {
 
 func TestDevPrintsASecretAndTokensThatWork(t *testing.T) {
 	t.Setenv("PUSHD_AUTH_AUDIENCE", "production")
-	out := startDevCommand(t, "--auth --auth-issuer app --max-event-bytes 1kB")
+	out := startDevCommand(t, "--auth -n 3 --auth-issuer app --max-event-bytes 1kB")
 	find := func(label string) string {
 		match := regexp.MustCompile(`\n  ` + label + ` +(?:export PUSHD_TOKEN=)?(\S+)`).FindStringSubmatch(out)
 		if match == nil {
@@ -73,7 +73,7 @@ func TestDevPrintsASecretAndTokensThatWork(t *testing.T) {
 
 func TestDevSaysThatKeysTurnAuthenticationOn(t *testing.T) {
 	keyFile := t.TempDir() + "/key"
-	mustPushd(t, "", "keygen", keyFile)
+	testfile.Save(t, keyFile, "a-string-secret-at-least-256-bits-long") // only dev accepts a sample
 	if out := startDevCommand(t, "--auth-hs256-key-file "+keyFile); !strings.Contains(out, "Authentication is on") {
 		t.Errorf("got %s, want a line about authentication", out)
 	}
@@ -81,7 +81,7 @@ func TestDevSaysThatKeysTurnAuthenticationOn(t *testing.T) {
 
 func TestDevRefusesWhatWouldMakeItPermanentOrOpen(t *testing.T) {
 	for flags, want := range map[string]string{
-		"--data-dir d": "pushctl agent", "--join 127.0.0.1:1": "pushctl agent", "--auth --insecure-no-auth": "cannot be combined", "--auth --auth-hs256-key-file absent": "absent",
+		"--auth-role-no-split": "was removed", "--data-dir d": "pushctl agent", "--join 127.0.0.1:1": "pushctl agent", "--auth --insecure-no-auth": "cannot be combined", "--auth --auth-hs256-key-file absent": "absent",
 	} {
 		if _, talk, code := runWithInput("", "dev "+flags); code != exitUsage || !strings.Contains(talk, want) {
 			t.Errorf("%s: got %d, %s, want 2 and %q", flags, code, talk, want)

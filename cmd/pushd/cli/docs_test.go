@@ -90,7 +90,7 @@ func writeCommand(b *strings.Builder, level, parent string, c *cli.Command, know
 		_, unlisted := f.(config.UnlistedFlag)
 		return unlisted
 	})
-	if slices.ContainsFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == "cluster-key-file" }) && len(flags) >= len(config.Flags()) {
+	if slices.ContainsFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == "cluster-key-file" }) && len(c.Flags) >= len(config.Flags()) {
 		b.WriteString("\nIts flags are the [settings](configuration.md) of a node.\n")
 		known = append(flagNamesOf(config.Flags()), known...)
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +22,7 @@ type settingCase struct {
 	yaml, env, flags string
 	dataIn           string // a directory that holds a node's data
 	want             string // setting=value; "" if a node would not start
-	problem          string // config check fails with this
+	problem          string // config check and agent fail with this
 }
 
 func runSettingCases(t *testing.T, cases []settingCase) {
@@ -47,7 +48,23 @@ func runSettingCases(t *testing.T, cases []settingCase) {
 			if _, talk, code = runWithInput("", "config check c.yaml "+c.flags); (code == exitOK) != (c.problem == "") || !strings.Contains(talk, c.problem) {
 				t.Errorf("%+q: check exits with %d, %s", c, code, talk)
 			}
+			if code == exitUsage {
+				wantAgentToRefuse(t, "--config c.yaml "+c.flags, c.problem)
+			}
 		})
+	}
+}
+
+// wantAgentToRefuse gives the node a port that is taken, so that it exits even if it accepts its settings.
+func wantAgentToRefuse(t *testing.T, flags, problem string) {
+	t.Helper()
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	if _, talk, code := runWithInput("", "agent --client-addr "+taken.Addr().String()+" "+flags); code != exitUsage || !strings.Contains(talk, problem) {
+		t.Errorf("agent %s: got %d, %s, want 2 and %q", flags, code, talk, problem)
 	}
 }
 
@@ -91,13 +108,16 @@ func TestSettingsReadAlikeFromEverySource(t *testing.T) {
 		{yaml: "otlp_endpoint: http://a.test/?key=k&b=c", want: "otlp_endpoint=http://a.test/?key=xxxxx&b=xxxxx"},
 		{yaml: "otlp_endpoint: http://token@a.test/?token", want: "otlp_endpoint=http://xxxxx@a.test/?xxxxx"},
 		{yaml: "otlp_endpoint: http://a.test/@team", want: "otlp_endpoint=http://a.test/@team"},
-		{flags: "--auth-jwks-url https://issuer.example --auth-issuer a@b.test --auth-audience=", want: "auth_issuer=a@b.test"},
+		{flags: "--auth-jwks-url https://issuer.example --auth-issuer a@b.test --auth-audience app --auth-audience-claim=", want: "auth_issuer=a@b.test"},
 		{yaml: "zone: a", flags: "--zone b --zone=", want: "zone="},
+		{flags: "--auth-role-no-split", problem: "--auth-role-no-split: this setting was removed"},
+		{env: "PUSHD_AUTH_ROLE_NO_SPLIT=true", problem: "PUSHD_AUTH_ROLE_NO_SPLIT: this setting was removed"},
+		{yaml: "auth_role_no_split: true", problem: "c.yaml:1: auth_role_no_split: this setting was removed"},
 		{flags: "--join=", problem: "no gossip address"},
 	})
 }
 
-func TestDoubtfulSettingsLoadButFailTheCheck(t *testing.T) {
+func TestDoubtfulSettingsAreShownButRefused(t *testing.T) {
 	runSettingCases(t, []settingCase{
 		{yaml: "auth_hs256_key_file: key\nauth_audience: [web, app]", want: "auth_audience=web,app", problem: "c.yaml:2: auth_audience: this setting takes one value"},
 		{yaml: "data_dir: ${NO_SUCH_NAME}/a", want: "data_dir=${NO_SUCH_NAME}/a", problem: "NO_SUCH_NAME is not set"},
@@ -117,14 +137,14 @@ func TestDoubtfulSettingsLoadButFailTheCheck(t *testing.T) {
 	})
 }
 
-func TestAnUpgradedNodeKeepsItsDataDirectory(t *testing.T) {
-	const kept = "stays in use"
+func TestAnUpgradedNodeDoesNotStartWithoutItsData(t *testing.T) {
+	const move = "move that directory"
 	runSettingCases(t, []settingCase{
-		{yaml: "data_dir: >-\n  store\n", dataIn: ">-", want: "data_dir=>-", problem: kept},
-		{yaml: "zone: &z a\ndata_dir: *z", dataIn: "*", want: "data_dir=*", problem: kept},
-		{flags: "--data-dir=~/a", dataIn: "~/a", want: "data_dir=~/a", problem: kept},
-		{env: "PUSHD_DATA_DIR=a\r", dataIn: "a\r", want: "data_dir=a\r", problem: kept},
-		{yaml: "data_dir: store", env: "PUSHD_DATA_DIR=", dataIn: "pushd-data", want: "data_dir=pushd-data", problem: kept},
+		{yaml: "data_dir: >-\n  store\n", dataIn: ">-", want: "data_dir=store", problem: move},
+		{yaml: "zone: &z a\ndata_dir: *z", dataIn: "*", want: "data_dir=a", problem: move},
+		{flags: "--data-dir=~/a", dataIn: "~/a", want: "data_dir=/home/ann/a", problem: move},
+		{env: "PUSHD_DATA_DIR=a\r", dataIn: "a\r", want: "data_dir=a", problem: move},
+		{yaml: "data_dir: store", env: "PUSHD_DATA_DIR=", dataIn: "pushd-data", want: "data_dir=store", problem: move},
 		{yaml: "data_dir: store", dataIn: "pushd-data", want: "data_dir=store"},
 		{yaml: "data_dir: ~/a", flags: "--data-dir b", dataIn: "~/a", want: "data_dir=b"},
 	})

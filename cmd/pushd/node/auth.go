@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/edge/auth"
 )
 
@@ -12,7 +13,7 @@ func (c *Config) auth() auth.Options {
 	return auth.Options{
 		HS256KeyFile: c.AuthHS256KeyFile, PublicKeyFile: c.AuthPublicKeyFile, JWKSURL: c.AuthJWKSURL, KeysFile: c.AuthKeysFile,
 		Issuer: c.AuthIssuer, Audience: c.AuthAudience, Log: c.Log,
-		JWKSAllowHTTP: c.AuthJWKSAllowHTTP, AudienceClaim: c.AuthAudienceClaim, CapClaim: c.AuthCapClaim, RoleClaim: c.AuthRoleClaim, RoleNoSplit: c.AuthRoleNoSplit,
+		JWKSAllowHTTP: c.AuthJWKSAllowHTTP, AudienceClaim: c.AuthAudienceClaim, CapClaim: c.AuthCapClaim, RoleClaim: c.AuthRoleClaim, AllowSamples: c.dev,
 		Public: strings.Join(c.AuthPublic, ","), DefaultCap: strings.Join(c.AuthDefaultCap, ","), RoleCap: strings.Join(c.AuthRoleCap, ","),
 	}
 }
@@ -21,6 +22,24 @@ const noTokenKeys = "no keys are configured to verify tokens; set --auth-hs256-k
 
 func (c *Config) verifiesTokens() bool {
 	return c.AuthHS256KeyFile != "" || c.AuthPublicKeyFile != "" || c.AuthJWKSURL != ""
+}
+
+// authenticates reports whether the API needs credentials.
+func (c *Config) authenticates() bool { return c.auth().Any() || c.onlyPusher() }
+
+// lacksClusterKey reports whether a node that joined this one could serve its events without the credentials that this
+// one requires. Any account on the host can reach its ports, so such a node stays alone.
+func (c *Config) lacksClusterKey() bool {
+	return c.authenticates() && c.ClusterKeyFile == "" && !c.InsecureCluster
+}
+
+// checkMembership refuses a node that must stay alone, but has peers or is told to join some.
+func (c *Config) checkMembership() error {
+	if !c.lacksClusterKey() || len(c.Join) == 0 && len((&datadir.Dir{Path: c.DataDir}).Peers()) == 0 {
+		return nil
+	}
+	return &ConfigError{"cluster-key-file", "required in a cluster with authentication, because any account on this host could otherwise join and read every event; " +
+		"generate a key with pushctl keygen and start all nodes with it, or pass --insecure-cluster if you trust those accounts"}
 }
 
 // checkAuth refuses invalid keys, and requires some if other machines can
@@ -46,8 +65,10 @@ func (c *Config) checkAuth() error {
 		return &ConfigError{"client-addr", c.ClientAddr + " is reachable from other hosts and no keys are configured; set --auth-hs256-key-file, --auth-jwks-url, --auth-public-key-file or --auth-keys-file, use a loopback address, or pass --insecure-no-auth if everybody may read and publish"}
 	}
 	o.Log = nil // Start says what is to be said
-	_, err := openAuth(o)
-	return err
+	if _, err := openAuth(o); err != nil {
+		return err
+	}
+	return c.checkMembership()
 }
 
 // openAuth reads the keys. It returns nil if none are configured.

@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}()
 	err := Run(context.Background(), Config{
-		NodeName: p.Name, DataDir: p.Dir, AuthKeysFile: p.Keys, ClientAddr: p.Addrs[0], PeerAddr: p.Addrs[1], GossipAddr: p.Addrs[2], Join: p.Join, Partitions: 1,
+		NodeName: p.Name, DataDir: p.Dir, AuthKeysFile: p.Keys, ClientAddr: p.Addrs[0], PeerAddr: p.Addrs[1], GossipAddr: p.Addrs[2], Join: p.Join, Partitions: 1, InsecureCluster: true,
 		WebhookAllowHTTP: true, WebhookAllowPrivate: true, WebhookNoVerify: true,
 		Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), network: network{wall: func() time.Time { return time.Now().Add(p.Ahead) }},
 	}, nil)

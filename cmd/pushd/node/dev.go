@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/edge/pusher"
 )
@@ -61,6 +62,9 @@ func RunDev(ctx context.Context, cfg DevConfig) error {
 			return err
 		}
 	}
+	if err := offerClusterKey(&first, dir); err != nil {
+		return err
+	}
 	nodes, err := startDev(ctx, first, cfg.Nodes, dir)
 	defer stopDev(nodes)
 	if ctx.Err() != nil {
@@ -80,11 +84,23 @@ func (cfg DevConfig) firstNode() Config {
 		c = *cfg.Settings
 	}
 	c.NodeName, c.Join, c.Version, c.Log = cmp.Or(c.NodeName, "n1"), nil, cfg.Version, cfg.Log
-	c.PortOffset += cfg.Ports
+	c.PortOffset, c.dev = c.PortOffset+cfg.Ports, true
 	if cfg.servesDemoApp() {
 		c.PusherApps = []pusher.App{demoApp()}
 	}
 	return c
+}
+
+// offerClusterKey creates a cluster key in dir if the nodes need one to join each other.
+func offerClusterKey(c *Config, dir string) error {
+	if resolved := c.withDefaults(); !resolved.lacksClusterKey() {
+		return nil
+	}
+	c.ClusterKeyFile = filepath.Join(dir, "cluster.key")
+	if err := os.WriteFile(c.ClusterKeyFile, []byte(peer.NewKey()+"\n"), 0o600); err != nil {
+		return fmt.Errorf("write the cluster key: %w", err)
+	}
+	return nil
 }
 
 func startDev(ctx context.Context, first Config, count int, dir string) (nodes []*Node, err error) {

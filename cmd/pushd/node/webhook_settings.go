@@ -13,7 +13,8 @@ func (c Config) checkWebhooks() error {
 	if err := webhook.CheckAllowHosts(c.WebhookAllowHosts); err != nil {
 		return &ConfigError{"webhook-allow-host", err.Error()}
 	}
-	return nil
+	_, err := trustedEndpoints(c.WebhookCAFile)
+	return err
 }
 
 // checkOutbound validates the settings of webhooks and of Web Push.

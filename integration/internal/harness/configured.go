@@ -49,6 +49,7 @@ func (p *Process) configured() *exec.Cmd {
 	p.T.Helper()
 	c := *p.Config
 	c.NodeName, c.DataDir, c.ClientAddr, c.PeerAddr, c.GossipAddr = p.Name, p.Dir, p.Client, p.Peer, p.Gossip
+	c.InsecureCluster = !p.Strict
 	if len(p.Args) > 1 { // join ADDR
 		c.Join = p.Args[1:]
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -26,6 +27,7 @@ type Process struct {
 	Name, Dir            string
 	Client, Peer, Gossip string // addresses
 	Args                 []string
+	Strict               bool                  // it gets no --insecure-… flag beyond those in Args
 	Program              string                // "": this build's
 	Config               *node.Config          // for what has no flag; nil: the program runs with args
 	Run                  func(*exec.Cmd) error // starts cmd; nil means cmd.Start
@@ -82,6 +84,7 @@ func (p *Process) Start() {
 	args := append([]string{"agent"}, p.Args...)
 	args = append(args, "--node-name", p.Name, "--data-dir", p.Dir,
 		"--client-addr", p.Client, "--peer-addr", p.Peer, "--gossip-addr", p.Gossip)
+	args = append(args, p.openingFlags()...)
 	p.Cmd = exec.Command(cmp.Or(p.Program, Binary), args...)
 	if p.Config != nil {
 		p.Cmd = p.configured()
@@ -92,6 +95,21 @@ func (p *Process) Start() {
 	p.Stderr = &TailBuffer{}
 	p.Cmd.Stderr = p.Stderr
 	p.Launch()
+}
+
+// openingFlags spare a test the credentials that it is not about: a cluster key, and a token beside Pusher apps.
+func (p *Process) openingFlags() []string {
+	has := func(prefix string) bool {
+		return slices.ContainsFunc(p.Args, func(arg string) bool { return strings.HasPrefix(arg, prefix) })
+	}
+	switch {
+	case p.Strict:
+	case has("--auth-"):
+		return []string{"--insecure-cluster"} // a cluster key, if there is one, still applies
+	case has("--pusher-app"):
+		return []string{"--insecure-no-auth"}
+	}
+	return nil
 }
 
 // Launch starts the command that was made.

@@ -54,6 +54,9 @@ func Serve(p *harness.Process, config string, args ...string) *harness.Process {
 func StartGeneratedNginx(t *testing.T, nodes []*harness.Process) *harness.Process {
 	p := harness.NewNode(t, "nginx")
 	preamble, _, _ := strings.Cut(fmt.Sprintf(NginxConfig, p.Dir, p.Client, ""), "upstream")
+	if os.Geteuid() == 0 {
+		preamble = "user root;" + preamble // a user namespace may have no other
+	}
 	return Serve(p, preamble+harness.Printed(t, "generate", "nginx", "--nodes", ClientAddrs(nodes, ","), "--listen", p.Client)+"\n}", "-c")
 }
 

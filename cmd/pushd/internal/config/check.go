@@ -24,13 +24,27 @@ func (c *Node) Level() (*slog.LevelVar, error) {
 // LoadLists reads the Pusher apps and the sources.
 func (c *Node) LoadLists() error { return cmp.Or(c.loadPusherApps(), c.loadSources()) }
 
-// Validate loads the lists, and refuses settings with which no node can start.
+// Validate loads the lists, and refuses settings that are invalid, unsafe or without effect. A node's start, a reload
+// and pushctl config check all decide by it.
 func (c *Node) Validate() error {
-	if _, err := c.Level(); err != nil {
+	_, err := c.Level()
+	if err == nil {
+		err = c.LoadLists()
+	}
+	if err == nil {
+		err = c.Check()
+	}
+	return c.withProblems(err)
+}
+
+// withProblems returns one error for all problems and err, which may be nil.
+func (c *Node) withProblems(err error) error {
+	if len(c.Problems) == 0 {
 		return err
 	}
-	if err := c.LoadLists(); err != nil {
-		return err
+	text := strings.Join(c.Problems, "\n")
+	if err != nil {
+		text += "\n" + err.Error()
 	}
-	return c.Check()
+	return usage.New(text, "pushctl config docs")
 }

@@ -27,7 +27,7 @@ func DevFlags() (flags []cli.Flag) {
 	for _, s := range devSettings() {
 		flags = append(flags, UnlistedFlag{s.flag().(usage.Flag)})
 	}
-	return flags
+	return append(flags, removedFlags()...)
 }
 
 func devSettings() []setting {
@@ -36,6 +36,9 @@ func devSettings() []setting {
 
 // ReadDev reads flags only: the variables in a developer's shell may describe a real node.
 func ReadDev(c *cli.Context) (*Node, error) {
+	if err := checkRemoved(c, false); err != nil {
+		return nil, err
+	}
 	cfg := &Node{Config: node.DevSettings(), LogLevel: c.String("log-level"), origins: map[string]string{}}
 	var ignored []string
 	if input.Trim(os.Getenv("PUSHD_CONFIG")) != "" {

@@ -34,11 +34,11 @@ func (w *listWatcher) reload(watcher *input.Watcher, c *Node, load func(*Node) e
 	err := watcher.Poll(func() error {
 		fresh := *c
 		fresh.Problems = nil
-		if err := load(&fresh); err != nil {
+		err := load(&fresh)
+		if err = fresh.withProblems(err); err != nil {
 			return err
 		}
 		if changed = !reflect.DeepEqual(fresh.Sources, c.Sources) || !reflect.DeepEqual(fresh.PusherApps, c.PusherApps); changed {
-			fresh.LogWarnings(w.log)
 			w.log.Info("file reloaded", "path", list)
 		}
 		*c = fresh

@@ -57,7 +57,7 @@ This shows what a node would use, and where each value comes from:
 pushctl config show --origin
 ` + "```" + `
 
-Each setting has a flag of ` + "`pushctl agent`" + `, an environment variable and a key in the configuration file. Flags override environment variables, which override the file. An empty variable counts as unset. ` + "`pushctl config init pushd.yaml`" + ` writes a file with all settings as comments, ` + "`pushctl config check pushd.yaml`" + ` checks it, and ` + "`pushctl agent --config pushd.yaml`" + ` uses it.
+Each setting has a flag of ` + "`pushctl agent`" + `, an environment variable and a key in the configuration file. Flags override environment variables, which override the file. An empty variable counts as unset. ` + "`pushctl config init pushd.yaml`" + ` writes a file with all settings as comments, ` + "`pushctl config check pushd.yaml`" + ` tells whether a node would start with it, and ` + "`pushctl agent --config pushd.yaml`" + ` uses it.
 
 ## Values
 
@@ -73,9 +73,7 @@ Values are trimmed. ${NAME} and ${NAME:-default} expand to environment variables
 
 Any of these files may be a pipe, such as a shell's ` + "`<(COMMAND)`" + `. A node keeps what it read from the pipe, also at SIGHUP. To change the contents of a named pipe, start another writer and then send SIGHUP.
 
-Secrets are read alike from flags, variables and files. A secret that is one whole $NAME is expanded, and secret files may have comments. A node does not start if a secret refers to an unset variable or is a placeholder, such as $(NAME), %NAME%, {{ name }} or changeme. In the password of a URL, an unset variable or a template's placeholder is a warning.
-
-A node starts with a warning if a setting is unsafe or cannot have the intended effect: an invalid origin, an unset variable, a misspelled variable name, a list where one value is expected, or a path or authentication flag that cancels a configured value by being empty, or is repeated with different values. The same warnings make ` + "`pushctl config check`" + ` fail.
+Secrets are read alike from flags, variables and files. A secret that is one whole $NAME is expanded, and secret files may have comments. A node does not start if a secret refers to an unset variable, is a placeholder, such as $(NAME), %NAME%, {{ name }} or changeme, or is a published sample.
 `
 
 // Reference returns the guide's page of all settings.

@@ -32,7 +32,9 @@ func ReloadAtHangup(ctx context.Context, c *cli.Context, n *node.Node, old *Node
 		fresh, err := Read(c, old.Version)
 		if err == nil {
 			err = fresh.Validate()
-			fresh.LogWarnings(old.Log)
+		}
+		if err == nil {
+			err = old.CheckReload(&fresh.Config)
 		}
 		if err != nil {
 			old.Log.Error("settings not reloaded; the old ones stay in use", "err", err)

@@ -23,7 +23,7 @@ type Node struct {
 
 	sourceSecretFiles, appSecretFiles []string // that the sources and the Pusher apps name
 
-	Problems       []string // a node logs them and starts; config check fails
+	Problems       []string // they fail [Node.Validate]; dev and config show only warn
 	inFile         int      // number of settings in the configuration file
 	literalDataDir string   // data-dir before YAML resolution, trimming and expansion
 	expansion      expansion
@@ -79,8 +79,8 @@ func nodeSettings() []setting {
 
 		{"join", groupCluster, "gossip `ADDR` of a cluster member; repeatable. Every node can use the same list of all nodes", "bootstrap a cluster, or rejoin the one in data-dir", false, func(c *Node) any { return &c.Join }},
 		{"bootstrap", groupCluster, "bootstrap a new cluster without waiting for every node in join, unless a reachable node has one; use it once, on one node", "false", false, func(c *Node) any { return &c.Bootstrap }},
-		{"cluster-key-file", groupCluster, "`FILE` with the shared keys that authenticate and encrypt traffic between nodes (see pushctl keygen)", "none; required beyond loopback unless insecure-cluster is set", false, func(c *Node) any { return &c.ClusterKeyFile }},
-		{"insecure-cluster", groupCluster, "allow any host that can reach the node to join without a cluster key", "false", false, func(c *Node) any { return &c.InsecureCluster }},
+		{"cluster-key-file", groupCluster, "`FILE` with the shared keys that authenticate and encrypt traffic between nodes (see pushctl keygen)", "none; required beyond loopback, and in a cluster with authentication, unless insecure-cluster is set", false, func(c *Node) any { return &c.ClusterKeyFile }},
+		{"insecure-cluster", groupCluster, "allow anybody who can reach the node to join without a cluster key", "false", false, func(c *Node) any { return &c.InsecureCluster }},
 		{"partitions", groupCluster, "create `N` partitions when this node bootstraps a cluster", "3", false, func(c *Node) any { return &c.Partitions }},
 		{"replicas", groupCluster, "keep `N` replicas of each partition; must be the same on all nodes", "3", false, func(c *Node) any { return &c.Replicas }},
 		{"replace-after", groupCluster, "`TIME` a node can be down before its replicas move to other nodes", "10m", true, func(c *Node) any { return &c.ReplaceAfter }},
@@ -108,7 +108,7 @@ func clientSettings() []setting {
 
 		{"auth-hs256-key-file", groupAuth, "`FILE` with secrets that verify HS256 tokens, one per line (see pushctl keygen)", "none", false, func(c *Node) any { return &c.AuthHS256KeyFile }},
 		{"auth-public-key-file", groupAuth, "PEM `FILE` with public keys that verify RSA, ECDSA and EdDSA tokens", "none", false, func(c *Node) any { return &c.AuthPublicKeyFile }},
-		{"auth-jwks-url", groupAuth, "`URL` of an identity provider's JSON Web Key Set or OpenID discovery document; also set auth-issuer and auth-audience", "none", false, func(c *Node) any { return &c.AuthJWKSURL }},
+		{"auth-jwks-url", groupAuth, "`URL` of an identity provider's JSON Web Key Set or OpenID discovery document; requires auth-issuer and auth-audience", "none", false, func(c *Node) any { return &c.AuthJWKSURL }},
 		{"auth-issuer", groupAuth, "require tokens to have this `NAME` as iss", "any", false, func(c *Node) any { return &c.AuthIssuer }},
 		{"auth-audience", groupAuth, "require tokens to have this `NAME` in aud", "any", false, func(c *Node) any { return &c.AuthAudience }},
 		{"auth-audience-claim", groupAuth, "`NAME` of a claim, such as client_id or azp, that is checked instead of aud in tokens that have it", "none", false, func(c *Node) any { return &c.AuthAudienceClaim }},
@@ -118,12 +118,11 @@ func clientSettings() []setting {
 		{"auth-default-cap", groupAuth, "`PATTERN=PERMISSIONS` granted to every valid token, such as users.{sub}=sub,hist; repeatable", "none", false, func(c *Node) any { return &c.AuthDefaultCap }},
 		{"auth-role-cap", groupAuth, "`ROLE/PATTERN=PERMISSIONS` granted to tokens with that role or scope, such as editor/docs.**=sub,pub; repeatable", "none", false, func(c *Node) any { return &c.AuthRoleCap }},
 		{"auth-role-claim", groupAuth, "`NAME` of the claim with the roles of auth-role-cap; may be a path such as realm_access.roles", "scope", false, func(c *Node) any { return &c.AuthRoleClaim }},
-		{"auth-role-no-split", groupAuth, "read a string in the role claim as one role, not as names separated by spaces", "false", false, func(c *Node) any { return &c.AuthRoleNoSplit }},
 		{"auth-keys-file", groupAuth, "`FILE` with API keys and their permissions (see pushctl token --api-key)", "none", false, func(c *Node) any { return &c.AuthKeysFile }},
 		{pusherAppSetting, groupAuth, "serve a Pusher Channels app with the credentials `ID:KEY:SECRET`; repeatable, and the same on all nodes", "none", true, func(c *Node) any { return &c.pusher.specs }},
 		{pusherAppsFileName, groupAuth, "YAML `FILE` with Pusher Channels apps, their secrets and their options", "none", true, func(c *Node) any { return &c.pusher.file }},
 		{sourcesFileName, groupAuth, "YAML `FILE` with the providers that may send webhooks to /v1/sources/NAME, and their secrets; the same on all nodes", "none", true, func(c *Node) any { return &c.sources }},
-		{"insecure-no-auth", groupAuth, "serve clients beyond loopback without authentication", "false", false, func(c *Node) any { return &c.InsecureNoAuth }},
+		{"insecure-no-auth", groupAuth, "serve everybody without authentication, also beyond loopback, through a proxy, or beside Pusher apps", "false", false, func(c *Node) any { return &c.InsecureNoAuth }},
 	}
 }
 
@@ -204,5 +203,5 @@ func Flags() []cli.Flag {
 	for _, s := range settings() {
 		flags = append(flags, s.flag())
 	}
-	return flags
+	return append(flags, removedFlags()...)
 }

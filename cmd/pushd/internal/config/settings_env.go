@@ -63,9 +63,9 @@ func (c *Node) checkVariables(environ []string) {
 			continue
 		}
 		if meant := meantVariable(name, known); meant != "" {
-			c.warn("unknown environment variable %+q is ignored; did you mean PUSHD_%s?", variable, meant)
+			c.warn("unknown environment variable %+q; did you mean PUSHD_%s?", variable, meant)
 		} else if securityPrefix.MatchString(name) {
-			c.warn("unknown environment variable %+q is ignored; pushctl config docs lists all variables", variable)
+			c.warn("unknown environment variable %+q; unset it, or see pushctl config docs for all variables", variable)
 		}
 	}
 }

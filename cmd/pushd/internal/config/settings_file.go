@@ -123,6 +123,11 @@ func (f *configFile) place(node ast.Node) string {
 
 // unknownKey says where a key belongs, or which one was meant.
 func unknownKey(prefix, key string, byPath map[string]setting) string {
+	for _, s := range removedSettings() {
+		if s.key() == key {
+			return key + ": " + s.removal()
+		}
+	}
 	if _, ok := byPath[limitsKey+"."+key]; ok {
 		return fmt.Sprintf("%s belongs below %q", key, limitsKey+":")
 	}

@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,6 +25,9 @@ func Read(c *cli.Context, version string) (*Node, error) {
 
 // ReadWithFile is [Read] with the file at path instead of --config.
 func ReadWithFile(c *cli.Context, path, version string) (*Node, error) {
+	if err := checkRemoved(c, true); err != nil {
+		return nil, err
+	}
 	cfg := &Node{Config: node.Config{Version: version, FoundAfter: foundAfter}, origins: map[string]string{}}
 	if path != "" {
 		if err := readConfigFile(LocalPath(path), cfg); err != nil {
@@ -46,7 +48,7 @@ func ReadWithFile(c *cli.Context, path, version string) (*Node, error) {
 			return nil, usage.New(origin+": "+err.Error(), usage.HelpFor(c))
 		}
 	}
-	cfg.keepDataDir()
+	cfg.checkDataDir()
 	cfg.checkVariables(os.Environ())
 	cfg.Problems = append(cfg.Problems, cfg.Warnings()...)
 	return cfg, nil
@@ -158,17 +160,16 @@ func (s *setting) suspicious(value string) string {
 	return ""
 }
 
-// keepDataDir prefers the directory that the value names letter for letter, if a node's
-// data is there. Older releases used that directory, and an upgrade must not start empty.
-func (c *Node) keepDataDir() {
+// checkDataDir reports a node's data in the directory that the value names letter for
+// letter. Older releases used that directory, and an upgrade must not start empty.
+func (c *Node) checkDataDir() {
 	literal, meant := cmp.Or(c.literalDataDir, defaultDataDir), cmp.Or(c.DataDir, defaultDataDir)
 	a, _ := os.Stat(literal)
 	b, _ := os.Stat(meant)
 	if os.SameFile(a, b) || !Exists(filepath.Join(literal, "node.json")) {
 		return
 	}
-	c.DataDir = literal
-	c.warn("data_dir is %q, but an older release stored this node's data in %q, which stays in use; stop the node and move that directory", meant, literal)
+	c.warn("data_dir is %q, but an older release stored this node's data in %q; stop the node and move that directory", meant, literal)
 }
 
 // Exists reports whether there is a file or a directory at path.
@@ -179,11 +180,4 @@ func Exists(path string) bool {
 
 func (c *Node) warn(format string, args ...any) {
 	c.Problems = append(c.Problems, fmt.Sprintf(format, args...))
-}
-
-// LogWarnings logs each of the problems that do not stop a node.
-func (c *Node) LogWarnings(log *slog.Logger) {
-	for _, warning := range c.Problems {
-		log.Warn("check the configuration", "problem", warning)
-	}
 }
