@@ -111,6 +111,9 @@ func (m *StateMachine) Restore(state io.Reader, _ string) error {
 	if c.Nodes == nil {
 		c.Nodes = map[string]Node{}
 	}
+	for _, w := range c.Webhooks {
+		w.dropStoredAdvice()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.set(c)

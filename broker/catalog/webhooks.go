@@ -123,6 +123,7 @@ func (c *Catalog) CheckWebhookLimits(w *Webhook) error {
 }
 
 func (c *Catalog) putWebhook(w *Webhook) error {
+	w.dropStoredAdvice()
 	i, exists := c.findWebhook(w.ID)
 	switch full := c.CheckWebhookLimits(w); {
 	case exists && c.Webhooks[i].Revision+1 != w.Revision, !exists && w.Revision != 1:
@@ -136,4 +137,10 @@ func (c *Catalog) putWebhook(w *Webhook) error {
 		c.Webhooks = slices.Insert(slices.Clone(c.Webhooks), i, w)
 	}
 	return nil
+}
+
+// dropStoredAdvice removes the remedy that old catalogs and backups have in the cause. The remedy depends on who asks.
+func (w *Webhook) dropStoredAdvice() {
+	const advice = ` (an admin can skip verification with "verify": false, or pushctl webhooks update ID --no-verify)`
+	w.Disabled = strings.Replace(w.Disabled, advice, "", 1)
 }

@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"strings"
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
@@ -32,8 +31,7 @@ func (c caller) stateReason(w *catalog.Webhook) string {
 	case protocol.WebhookPaused:
 		return "paused; events wait"
 	case protocol.WebhookDisabled:
-		cause := strings.Replace(w.Disabled, " ("+registration.WaiverHint+")", "", 1) // releases up to 0.8 stored it
-		return registration.JoinReasons(cause, "events wait until the webhook is resumed", waiver)
+		return registration.JoinReasons(w.Disabled, "events wait until the webhook is resumed", waiver)
 	}
 	return ""
 }
