@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
 	"github.com/pushd/pushd/broker/consumer"
 	"github.com/pushd/pushd/protocol"
@@ -57,5 +58,26 @@ func TestEachOfTheRulesKeepsItsOwnLimitsInAReplay(t *testing.T) {
 		f.wantFirstOffset("job.0", want.jobByAge)
 		f.wantFirstOffset(consumerDead, want.consumerDead)
 		f.wantFirstOffset(webhookDead, want.webhookDead)
+	}
+}
+
+// Only the leader has removed the open event by the last publish.
+func TestWithoutTrimsAnExpiredEventHoldsNothingBackOnAnyReplica(t *testing.T) {
+	w := newTwins(t, 0)
+	policy := protocol.Policy{Pattern: "a", MaxAge: "30s", MaxEvents: 2, WhenFull: protocol.WhenFullReject}
+	change := command.PolicyChange{Sequence: 1, Rules: command.RulesWithoutTrims, Edits: []catalog.PolicyEdit{{Policy: policy}}, Holders: holderOf(worker, "a")}
+	w.apply("policy", change.Encode())
+	state := consumer.State{Floor: 5, Open: []consumer.OpenEvent{{Position: 1}}}
+	w.apply("progress", command.EncodeConsumers(0, []consumer.Change{{Kind: consumer.Put, ID: worker, Epoch: 1, State: consumer.AppendState(nil, &state)}}))
+	for _, pause := range []time.Duration{0, 20 * time.Second, 0, 0, 0} {
+		w.now = w.now.Add(pause)
+		w.apply("publish", entryOf("a", w.now.UnixNano(), nil))
+	}
+	w.now = w.now.Add(15 * time.Second)
+	w.apply("wait", command.EncodeForget(w.now.UnixNano(), nil))
+	w.apply("publish", entryOf("a", w.now.UnixNano(), nil))
+	w.compare()
+	if got := w.follower.topics.Find("a").First; got != 5 {
+		t.Errorf("got first offset %d, want 5", got)
 	}
 }
