@@ -12,7 +12,7 @@ type Proof uint8
 
 // The proofs of leadership.
 const (
-	NoProof     Proof = iota // immediate, but a deposed leader of an older release may respond: not for irreversible decisions
+	NoProof     Proof = iota // immediate, and renews no lease: not for irreversible decisions
 	ByHeartbeat              // waits for the next heartbeats, and writes nothing
 	ByCommit                 // fast, but appends to the log
 )

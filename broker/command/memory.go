@@ -4,12 +4,11 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// ForgetIDs is the kind of an entry that shortens the deduplication window once, to [Command.Since]. It needs peer
-// protocol 15.
+// ForgetIDs is the kind of an entry that shortens the deduplication window once, to [Command.Since].
 const ForgetIDs Kind = 18
 
-// NoMemory is the If-Match of a proposal that its leader has refused. No topic reaches that offset, so replicas of every
-// release refuse it too, and the batch keeps its size and number.
+// NoMemory is the If-Match of a proposal that its leader has refused. No topic reaches that offset, so every replica
+// refuses it too, and the batch keeps its size and number.
 const NoMemory = 0xfe6d656d6f7279fe
 
 // EncodeForgetIDs returns the entry that forgets the ids from before a time, in nanoseconds since 1970.

@@ -5,7 +5,7 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// Split is the kind of a [SplitStep]. It requires peer protocol 6.
+// Split is the kind of a [SplitStep].
 const Split Kind = 20
 
 // SplitPhase selects what a [SplitStep] does. Every phase also ends the active segment.

@@ -5,7 +5,7 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
-// versionTrims is the version of the entries that need peer protocol 11: a [Trim], and a change of policies with
+// versionTrims is the version of a [Trim], and of a change of policies with
 // [RulesWithTrims], which has the layout of version 5.
 const versionTrims = 7
 

@@ -80,8 +80,7 @@ const (
 	maxConsumerState = 1 << 20 // bytes
 )
 
-// ReservedOpenEvents is how many events a parallel consumer may have open beyond [MaxOpenEvents], one for each topic. Only
-// a partition with holds, which nodes below peer protocol 10 cannot read, stores such a state.
+// ReservedOpenEvents is how many events a parallel consumer may have open beyond [MaxOpenEvents], one for each topic.
 const ReservedOpenEvents = 512
 
 // flags of an encoded OpenEvent.
@@ -91,14 +90,14 @@ const (
 	openFinished
 )
 
-// Sections that may follow the open events, since peer protocol 8.
+// Sections that may follow the open events.
 const (
 	sectionGaps       = 1
 	sectionPatch      = 2 // a later, partial state
 	sectionRedelivery = 3
 )
 
-// statusBits is how far the encoded number of tries is shifted. Nodes of older releases store an HTTP status in the
+// statusBits is how far the encoded number of tries is shifted. Old states have an HTTP status in the
 // bits below, which no node reads. statusBackoff is no HTTP status.
 const (
 	statusBits    = 10
@@ -231,7 +230,7 @@ const (
 	Put      ChangeKind = 1 // create it, or start over in a higher epoch
 	Progress ChangeKind = 2 // replace its state, in the same epoch only
 	Delete   ChangeKind = 3
-	Patch    ChangeKind = 4 // apply a partial state, in the same epoch only; since peer protocol 8
+	Patch    ChangeKind = 4 // apply a partial state, in the same epoch only
 )
 
 func ReadConsumerChanges(r *wire.BinaryReader) []Change {

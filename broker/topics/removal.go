@@ -3,8 +3,8 @@ package topics
 import "math"
 
 // Removal is the stamp of a removed event; 0: nothing was removed. If a later event pushed the event out, it is minus
-// the position of that one. Otherwise it is the moment at which the removal became due, or a replica's clock where the
-// log has no moments. Both count nanoseconds since 1970.
+// the position of that one. Otherwise it is the moment at which the removal became due, or in an old state a
+// replica's clock. Both count nanoseconds since 1970.
 type Removal int64
 
 // Unordered is the stamp of a removal that cannot be compared with a subscriber's start, and so counts as after it.
@@ -21,8 +21,7 @@ func (r Removal) Before(began, since uint64) bool {
 	return r != Unordered && Earlier(uint64(r), since)
 }
 
-// era is about 18 years. A start keeps its moment modulo era, which tells it from a clock's time, and which nodes before
-// protocol 7 read as a date before any removal.
+// era is about 18 years. A start keeps its moment modulo era, which tells it from a clock's time.
 const era = 1 << 59
 
 // SinceAfter returns the start of a subscriber that follows every removal up to a moment.

@@ -165,18 +165,6 @@ func TestTheRemovalOfAStorageNodeIsALoss(t *testing.T) {
 	}
 }
 
-func TestAnOlderNodeMakesTheListIncomplete(t *testing.T) {
-	withHistory(t, func(t *testing.T, c *cluster, _ Options) {
-		w := c.create(protocol.WebhookSpec{Topics: []string{"a"}})
-		c.publishSlowly("a", 1)
-		c.nodes[0].asksOlder.Store(true)
-		page := c.wantSearch(w.ID, protocol.WebhookAttemptQuery{Topic: "*"}, 1, true)
-		if !page.CompleteSince.Equal(time.Now()) {
-			t.Errorf("got complete since %v, want the present, %v", page.CompleteSince, time.Now())
-		}
-	})
-}
-
 func TestANewLeadersAttemptIsNotTakenForTheFirst(t *testing.T) {
 	withHistory(t, func(t *testing.T, c *cluster, o Options) {
 		w := c.create(protocol.WebhookSpec{Topics: []string{"a"}})

@@ -10,7 +10,7 @@ type batch struct {
 }
 
 // batches restores the drop times while a file is read. It holds each history's latest batch, unless that has ended with
-// its drop time. For a batch without one, which older releases write, it estimates the time.
+// its drop time. For an old batch without one, it estimates the time.
 type batches map[*history]*batch
 
 // note is called before a record is applied to its history.

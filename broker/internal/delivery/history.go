@@ -46,14 +46,9 @@ func (d *Dispatcher) Attempts(ctx context.Context, id string, q protocol.Webhook
 	return attemptlog.Merge(pages, &q, d.now())
 }
 
-// page returns the reply's part of a history. An older node drops attempts without saying so, and takes a pattern for a
-// topic, so any of its attempts may be missing.
+// page returns the reply's part of a history.
 func (r *reply) page() attemptlog.Page {
-	page := attemptlog.Page{Attempts: r.Attempts, EndsWithFirst: r.EndsWithFirst, Lost: r.Lost, Silent: r.silent}
-	if !r.silent && !r.ReportsDrops {
-		page.Lost = attemptlog.Undated
-	}
-	return page
+	return attemptlog.Page{Attempts: r.Attempts, EndsWithFirst: r.EndsWithFirst, Lost: r.Lost, Silent: r.silent}
 }
 
 // recall adds this node's part of a webhook's history to a reply.

@@ -20,12 +20,11 @@ const (
 	OpDead    = "dead"
 	OpRelease = "release"
 	OpExtend  = "extend"
-	OpList    = "list" // since 0.6.0, like the next
+	OpList    = "list"
 	OpRetry   = "retry"
 )
 
-// Call is a request between the node that serves a worker and the leaders of a consumer's partitions. Older nodes
-// ignore the fields that they do not know.
+// Call is a request between the node that serves a worker and the leaders of a consumer's partitions.
 type Call struct {
 	Op        string        `json:"op"`
 	ID        string        `json:"id"`

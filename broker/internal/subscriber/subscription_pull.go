@@ -249,8 +249,8 @@ func (c *partitionCursor) giveGap(gaps []replica.Gap, upTo, entry uint64, b *pag
 }
 
 // withUnknownStarts returns the gaps of a read, marked where the subscriber may have received their first events. The
-// replica knows nothing of what removed selectors have delivered, and an older node calls every start unknown. The
-// cursor must not have moved yet, because it forgets the removed selectors that it passes.
+// replica knows nothing of what removed selectors have delivered. The cursor must not have moved yet, because it
+// forgets the removed selectors that it passes.
 func (c *partitionCursor) withUnknownStarts(gaps []replica.Gap) []replica.Gap {
 	gaps = slices.Clone(gaps)
 	for i, g := range gaps {
