@@ -138,31 +138,6 @@ func isLabelRune(r rune) bool {
 	return !unicode.IsControl(r)
 }
 
-func mediaType(contentType string) string {
-	media, _, _ := strings.Cut(contentType, ";")
-	return strings.ToLower(strings.TrimSpace(media))
-}
-
-func isJSON(media string) bool {
-	return media == "application/json" || strings.HasSuffix(media, "+json") || media == "text/json"
-}
-
-// isBinary reports whether a media type is binary, even if a payload happens to be
-// valid UTF-8.
-func isBinary(media string) bool {
-	switch media {
-	case "application/octet-stream", "application/protobuf", "application/x-protobuf",
-		"application/msgpack", "application/cbor", "application/gzip", "application/zip", "application/pdf", "application/wasm":
-		return true
-	}
-	for _, p := range []string{"image/", "audio/", "video/", "font/"} {
-		if strings.HasPrefix(media, p) {
-			return true
-		}
-	}
-	return false
-}
-
 // CheckProducer returns an *[protocol.Error] unless the producer has a valid id.
 func CheckProducer(p *protocol.Producer) error {
 	if err := checkLabel(p.ID); err != nil {
