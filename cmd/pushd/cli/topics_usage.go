@@ -62,11 +62,7 @@ func listUsage(c *cli.Context, cl *client.Client, p *printer) error {
 	case c.IsSet("interval") && interval <= 0:
 		return usage.New("--interval must be positive, such as 5s", usage.HelpFor(c))
 	}
-	began := time.Now()
-	rows, err := readUsage(c, cl)
-	if err == nil && interval > 0 {
-		rows, err = readUsageAgain(c, cl, rows, began)
-	}
+	rows, err := measureUsage(c, cl, interval)
 	if err != nil {
 		return err
 	}
@@ -82,34 +78,44 @@ func listUsage(c *cli.Context, cl *client.Client, p *printer) error {
 	return list(p, map[string][]usageRow{"usage": rows}, rows, head, usageRow.cells)
 }
 
-// readUsage returns the rows of all pages, in the order of their names.
-func readUsage(c *cli.Context, cl *client.Client) ([]usageRow, error) {
+// readUsage returns the rows of all pages, in the order of their names. It replaces [protocol.UsageNow] in q by the mark.
+func readUsage(c *cli.Context, cl *client.Client, q *protocol.UsageQuery) ([]usageRow, error) {
 	line := newLiveLine(c.App.ErrWriter)
 	defer line.clear()
 	rows, topics := []usageRow{}, uint64(0)
-	for after, more := "", true; more; more = after != "" {
-		page, err := cl.Admin().Usage(c.Context, c.String("prefix"), after, protocol.MaxPageEvents)
+	for more := true; more; more = q.After != "" {
+		page, err := cl.Admin().FindUsage(c.Context, *q)
 		if err != nil {
 			return nil, err
 		}
 		for _, u := range page.Usage {
 			rows, topics = append(rows, usageRow{Usage: u}), topics+u.Topics
 		}
-		after = page.Next
-		line.show("counted %d topics, up to %s", topics, after)
+		q.After, q.DeletedSince = page.Next, cmp.Or(page.Mark, q.DeletedSince)
+		line.show("counted %d topics, up to %s", topics, q.After)
 	}
 	return rows, nil
 }
 
-// readUsageAgain waits for the end of the interval, and returns the present rows with their change since a first reading.
-func readUsageAgain(c *cli.Context, cl *client.Client, first []usageRow, began time.Time) ([]usageRow, error) {
+// measureUsage returns the present rows. With an interval it reads them twice, and adds their change.
+func measureUsage(c *cli.Context, cl *client.Client, interval time.Duration) ([]usageRow, error) {
+	q := protocol.UsageQuery{Prefix: c.String("prefix"), Limit: protocol.MaxPageEvents}
+	if interval == 0 {
+		return readUsage(c, cl, &q)
+	}
+	q.DeletedSince = protocol.UsageNow
+	began := time.Now()
+	first, err := readUsage(c, cl, &q)
+	if err != nil {
+		return nil, err
+	}
 	select {
-	case <-time.After(time.Until(began.Add(c.Duration("interval")))):
+	case <-time.After(time.Until(began.Add(interval))):
 	case <-c.Context.Done():
 		return nil, c.Context.Err()
 	}
 	seconds := time.Since(began).Seconds() // both readings take about as long to reach a row
-	rows, err := readUsage(c, cl)
+	rows, err := readUsage(c, cl, &q)
 	rate := func(now, before uint64) float64 { return (float64(now) - float64(before)) / seconds }
 	for i, now := range rows {
 		var before usageRow
@@ -118,7 +124,7 @@ func readUsageAgain(c *cli.Context, cl *client.Client, first []usageRow, began t
 		}
 		rows[i].PerSecond = &usageAmounts{
 			Topics: rate(now.Topics, before.Topics), Bytes: rate(now.Bytes, before.Bytes),
-			Events: max(0, rate(now.Published, before.Published)), // a deletion lowers the sum
+			Events: max(0, rate(now.Published, before.Published)), // a purge lowers the sum
 		}
 	}
 	return rows, err

@@ -57,6 +57,29 @@ func TestUsageWithAnIntervalSortsByTheChange(t *testing.T) {
 	}
 }
 
+func TestUsageWithAnIntervalKeepsOneMarkForAllPages(t *testing.T) {
+	marks := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		marks <- r.FormValue("deleted_since")
+		body := `{"usage":[],"mark":"7"}`
+		if r.FormValue("after") == "" {
+			body = `{"usage":[{"name":"a"}],"next":"a","mark":"7"}`
+		}
+		_, _ = io.WriteString(w, body)
+	}))
+	defer server.Close()
+	t.Setenv("PUSHD_SERVER", server.URL)
+	runWithInput("", "usage --interval 1ms")
+	close(marks)
+	var got []string
+	for mark := range marks {
+		got = append(got, mark)
+	}
+	if want := []string{"now", "7", "7", "7"}; !slices.Equal(got, want) {
+		t.Errorf("got the marks %q, want %q", got, want)
+	}
+}
+
 func TestUsageRefusesBadFlags(t *testing.T) {
 	serveUsage(t, `{"usage":[]}`)
 	for _, flags := range []string{"--sort name", "--limit 0", "--interval 0s", "--interval -1s"} {
