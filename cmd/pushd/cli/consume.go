@@ -67,7 +67,7 @@ func runConsume(c *cli.Context, cl *client.Client, p *printer) error {
 	defer stopWatching()
 	ctx, stop := withTimeout(c)
 	defer stop()
-	handle := printLeased(p)
+	handle := printLeased(c, p)
 	if c.Args().Len() > 1 {
 		handle = func(ctx context.Context, d client.LeasedEvent) error {
 			defer context.AfterFunc(c.Context, func() {
@@ -174,13 +174,13 @@ func watchSignals(interrupt func()) (aborted context.Context, stop func()) {
 }
 
 // printLeased writes without a buffer, so that only printed events are acknowledged.
-func printLeased(p *printer) client.Handler {
+func printLeased(c *cli.Context, p *printer) client.Handler {
 	var turn sync.Mutex
 	return func(_ context.Context, d client.LeasedEvent) (err error) {
 		turn.Lock()
 		defer turn.Unlock()
 		if p.format == "table" {
-			err = printEvent(p, &d.Event)
+			err = printEvent(c, p, &d.Event)
 		} else {
 			fields := envelope(&d.Event)
 			err = p.json(json.RawMessage(fmt.Appendf(fields[:len(fields)-1], `,"attempt":%d}`, d.Attempt)))

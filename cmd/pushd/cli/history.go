@@ -48,7 +48,7 @@ func runHistory(c *cli.Context, cl *client.Client, p *printer) (err error) {
 		warnf(c, "the node cannot confirm that it is current, so this page %s", staleRisk)
 	}
 	for i := range page.Events {
-		if err := printEvent(p, &page.Events[i]); err != nil {
+		if err := printEvent(c, p, &page.Events[i]); err != nil {
 			return err
 		}
 	}

@@ -119,7 +119,8 @@ type heard struct {
 	Verified *bool           `json:"verified"` // null: there is no secret to verify by
 	Error    string          `json:"error,omitempty"`
 	Type     string          `json:"content_type"`
-	Data     json.RawMessage `json:"data"`
+	Data     json.RawMessage `json:"data,omitempty"`
+	Binary   []byte          `json:"data_base64,omitzero"` // instead of Data
 }
 
 // ServeHTTP agrees to the handshake, and prints what is sent.
@@ -162,10 +163,13 @@ func (l *listener) print(h *heard, body []byte) {
 		if h.Verified == nil {
 			mark = "unverified"
 		}
-		_, _ = fmt.Fprintf(l.p.out, "%s %s %s#%s attempt %s: %s\n", mark, h.ID, orDash(h.Topic), orDash(h.Offset), orDash(h.Attempt), body)
+		_, _ = fmt.Fprintf(l.p.out, "%s %s %s#%s attempt %s: %s", mark, h.ID, orDash(h.Topic), orDash(h.Offset), orDash(h.Attempt), asLine(body))
 		return
 	}
-	if !json.Valid(body) {
+	switch {
+	case isBinary(h.Type, body):
+		h.Data, h.Binary = nil, body
+	case !json.Valid(body):
 		h.Data, _ = json.Marshal(string(body)) // a string always can be
 	}
 	_ = l.p.json(h) // the reader of our output is gone: there is no one left to tell

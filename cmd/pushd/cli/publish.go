@@ -67,6 +67,9 @@ func runPublish(c *cli.Context, cl *client.Client, p *printer) error {
 	if err != nil {
 		return err
 	}
+	if result.Duplicate && event.ID != "" { // a generated id is a duplicate only of this command's own attempt
+		warnf(c, "duplicate: %s already has an event with the ID %q, so nothing new was stored; another event needs another --id", event.Topic, event.ID)
+	}
 	return printPublished(p, result)
 }
 
@@ -114,7 +117,9 @@ func applyJSON(c *cli.Context, event *client.Event) (err error) {
 	return nil
 }
 
-func readsStdin(c *cli.Context) bool { return c.Args().Get(1) == "-" || c.Args().Len() == 1 }
+func readsStdin(c *cli.Context) bool {
+	return c.Args().Get(1) == "-" || c.Bool("lines") && c.Args().Len() == 1
+}
 
 // untilDone reads, but does not wait for that beyond ctx or ended: a read from
 // a terminal or a pipe can't be called off.
@@ -143,6 +148,9 @@ func readEvent(c *cli.Context) (event client.Event, o client.PublishOptions, err
 	}
 	if n := c.Args().Len(); n < 1 || n > 2 {
 		return refuse("publish takes a topic and the data (or - for standard input), got %d arguments", n)
+	}
+	if c.Args().Len() == 1 && !c.Bool("lines") { // an unquoted empty variable must not consume a loop's input
+		return refuse("the data is missing; pass it after the topic, '' for an empty event, or - to read standard input")
 	}
 	if readsStdin(c) && c.String("token-file") == "-" {
 		return refuse("standard input cannot supply both the token and the data")

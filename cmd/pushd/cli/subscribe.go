@@ -3,10 +3,8 @@ package cli
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -23,7 +21,7 @@ func subscribeCommand() *cli.Command {
 	return &cli.Command{
 		Name: "subscribe", Aliases: []string{"sub"}, Usage: "print events as they are published",
 		UsageText:   "pushctl subscribe TOPIC… [--via ws|sse|longpoll|poll] [--after POSITION]",
-		Description: "Prints one payload per line, or envelopes with -o json or ndjson. Exits with 0 on SIGINT and SIGTERM, and when all topics have ended.\nA terminal also shows the topic and type if several topics can match, and escapes control characters; a pipe or file receives payloads unchanged.",
+		Description: "Prints one text payload per line, or envelopes with -o json or ndjson. Exits with 0 on SIGINT and SIGTERM, and when all topics have ended.\nA terminal also shows the topic and type if several topics can match, and escapes control characters; a pipe or file receives payloads unchanged, and binary ones without a line feed.",
 		Flags: append(slices.Concat(clientFlags(), filterFlags()),
 			&cli.StringFlag{Name: "via", Usage: "`TRANSPORT`: ws, sse, longpoll or poll (default: the best that works)"},
 			&cli.StringFlag{Name: "after", Value: "latest", Usage: "start `POSITION`: a cursor, earliest, latest, -N, @time or @10m"},
@@ -114,7 +112,7 @@ func follow(ctx context.Context, c *cli.Context, cl *client.Client, p *printer) 
 			if labeled {
 				event.Data = fmt.Appendf(nil, "%s %s %s", event.Topic, orDash(input.EscapeLine(event.Type)), event.Data)
 			}
-			err = printEvent(lines, &event)
+			err = printEvent(c, lines, &event)
 		}
 		if err != nil || n > 0 && n == c.Int("count") {
 			return err
@@ -170,27 +168,4 @@ func reportGaps(c *cli.Context, gaps ...protocol.Gap) {
 func needsLabels(c *cli.Context, p *printer, topics []string) bool {
 	_, onTerminal := asTerminal(c.App.Writer)
 	return onTerminal && p.format == "table" && (len(topics) > 1 || strings.Contains(topics[0], "*"))
-}
-
-func printEvent(p *printer, event *client.Event) error {
-	if p.format == "table" {
-		if event.End && len(event.Data) == 0 {
-			return nil
-		}
-		_, err := p.out.Write(append(event.Data, '\n'))
-		return err
-	}
-	return p.json(json.RawMessage(envelope(event)))
-}
-
-// envelope returns the event as the server's API shows it.
-func envelope(event *client.Event) []byte {
-	e := protocol.Event{
-		Topic: event.Topic, Offset: event.Offset, Epoch: event.Epoch, ID: event.ID, Time: event.Time.UnixNano(),
-		Type: event.Type, ContentType: event.ContentType, Data: event.Data, Sender: event.Sender, End: event.End,
-	}
-	for _, name := range slices.Sorted(maps.Keys(event.Headers)) {
-		e.Headers = append(e.Headers, protocol.Header{Name: name, Value: event.Headers[name]})
-	}
-	return wire.AppendEnvelopeEnd(wire.AppendEnvelope(nil, &e), event.Cursor)
 }
