@@ -18,7 +18,7 @@ import (
 	"github.com/pushd/pushd/integration/tool"
 )
 
-const mcpOrders = 5 // topics, whose events share their ids
+const mcpOrders = 5 // topics, in which all events have the same id
 
 var mcpModes = []string{"poll", "push", "webhook"}
 
@@ -122,9 +122,10 @@ func (s *mcpSite) await(kind string, count int) {
 func (s *mcpSite) publish(from, to int) (ids []string) {
 	for step := from; step < to; step++ {
 		for order := range mcpOrders {
-			topic, id := fmt.Sprint("t.acme.orders.", order), fmt.Sprintf("step-%03d", step)
-			s.nodes[0].Store(topic, `{"status":"x"}`, "Content-Type", "application/json", "Pushd-Event-Id", id)
-			ids = append(ids, topic+"/"+id)
+			topic := fmt.Sprint("t.acme.orders.", order)
+			stored := s.nodes[0].Store(topic, `{"status":"x"}`, "Content-Type", "application/json",
+				"Ce-Specversion", "1.0", "Ce-Type", "changed", "Ce-Id", "1", "Ce-Source", fmt.Sprint("/step/", step))
+			ids = append(ids, fmt.Sprintf("%s/%d/%d", topic, stored.Epoch, stored.Offset))
 		}
 	}
 	return ids
@@ -135,12 +136,12 @@ func (s *mcpSite) wantEvents(ids []string) {
 	s.Helper()
 	s.await("event", len(ids))
 	for _, mode := range mcpModes {
-		got := s.lines(mode + " event")
+		order := func(a, b string) int { return strings.Compare(filepath.Dir(a), filepath.Dir(b)) }
 		if mode == "webhook" {
-			slices.Sort(got)
+			order = strings.Compare
 		}
-		slices.SortStableFunc(got, func(a, b string) int { return strings.Compare(filepath.Dir(a), filepath.Dir(b)) })
-		if want := slices.Sorted(slices.Values(ids)); !slices.Equal(got, want) {
+		got := slices.SortedStableFunc(slices.Values(s.lines(mode+" event")), order)
+		if want := slices.SortedStableFunc(slices.Values(ids), order); !slices.Equal(got, want) {
 			s.Errorf("%s: got %q, want %q", mode, got, want)
 		}
 	}
