@@ -15,6 +15,8 @@ type Entry struct {
 	ID     string // "" only watches
 	Info   []byte // at most [protocol.MaxLargeInfoBytes]; nil keeps what another connection of the member has given
 	Status []byte // at most [protocol.MaxInfoBytes]; nil keeps the member's status; JSON null clears it
+	// StatusSet is when the client set Status, by this node's clock; zero means now.
+	StatusSet time.Time
 	// Capacity, unless 0, rejects a new member of a topic that has this many, and makes the
 	// first lists complete. Simultaneous joins on several nodes can exceed it.
 	Capacity int

@@ -266,9 +266,10 @@ func (p *Presence) connect(topic string, e *Entry, now time.Time) (*localMember,
 		c = &connection{joined: now.UnixNano(), next: m.connections}
 		m.connections = c
 	}
-	if e.Status != nil && !c.says(e.Status) {
-		c.set(e.Status, p.statusOf(m), now)
+	if e.Status != nil && !c.repeats(e) {
+		c.set(e.Status, cmp.Or(e.StatusSet, now), p.statusOf(m), now)
 	}
+	c.resumed = now.UnixNano()
 	if m.version == 0 && p.elsewhere(m.topic.key) {
 		p.audience(topic, now)
 	}

@@ -19,6 +19,9 @@ type memberStatus struct {
 // inheritedBelow separates the two units of memberStatus.at.
 const inheritedBelow = 1e17
 
+// statusJitter allows for a request's latency, by which a time that is derived from an age is too late.
+const statusJitter = 250 * time.Millisecond
+
 // inherited returns the status with its time in microseconds. Any status that a remaining
 // connection has set itself then outranks it, also on nodes that only compare times.
 func (s memberStatus) inherited() memberStatus { return memberStatus{s.value, s.setAt() / 1000} }
@@ -33,9 +36,10 @@ func (s memberStatus) setAt() int64 {
 
 // connection is what one connection, which may linger, contributes to its member's status.
 type connection struct {
-	status *memberStatus // its own or an inherited one; nil: none
-	joined int64         // nanoseconds since 1970
-	next   *connection   // of the same member
+	status  *memberStatus // its own or an inherited one; nil: none
+	joined  int64         // nanoseconds since 1970
+	resumed int64         // the same for its latest join, such as a poll
+	next    *connection   // of the same member
 }
 
 func (c *connection) hasOwn() bool { return c.status != nil && c.status.at >= inheritedBelow }
@@ -45,12 +49,25 @@ func (c *connection) says(value []byte) bool {
 	return c.hasOwn() && (bytes.Equal(value, c.status.value) || c.status.value == nil && string(value) == "null")
 }
 
-// set applies a client's JSON. It outranks the member's status even if the clocks disagree.
-func (c *connection) set(value []byte, current memberStatus, now time.Time) {
+// repeats reports whether a join only repeats the connection's status, which then keeps its time. The client may
+// instead have set the same value again since its previous join.
+func (c *connection) repeats(e *Entry) bool {
+	if !c.says(e.Status) {
+		return false
+	}
+	return e.StatusSet.IsZero() || e.StatusSet.UnixNano() <= max(c.resumed, c.status.at+int64(statusJitter))
+}
+
+// set applies the JSON that a client has set at a time. One that was set just now outranks the member's
+// status even if the clocks disagree.
+func (c *connection) set(value []byte, at time.Time, current memberStatus, now time.Time) {
 	if string(value) == "null" {
 		value = nil
 	}
-	c.status = &memberStatus{value, max(now.UnixNano(), current.at+1, inheritedBelow)}
+	c.status = &memberStatus{value, max(at.UnixNano(), inheritedBelow)}
+	if current.at >= now.UnixNano() && now.Sub(at) < statusJitter {
+		c.status.at = current.at + 1
+	}
 }
 
 // merge takes the other status if it is newer. All nodes break a tie in the same way.
@@ -120,7 +137,8 @@ func (a *Attendance) SetStatus(status []byte) {
 		return
 	}
 	if current := p.statusOf(a.member); !a.connection.says(status) || current.at != a.connection.status.at {
-		a.connection.set(status, current, time.Now())
+		now := time.Now()
+		a.connection.set(status, now, current, now)
 		if p.adopt(a.member) {
 			p.changed(a.member)
 		}

@@ -76,3 +76,64 @@ func TestPollingConnectionsKeepTheirStatusesInAnyOrder(t *testing.T) {
 		}
 	})
 }
+
+// joinWith joins ann at a node with a status that was set at a time.
+func (c *crowd) joinWith(node int, status string, set time.Time) *Attendance {
+	all, _, _ := c.node(node).Enter(c.Context(), Entry{Topics: []string{"room"}, ID: "ann", Status: []byte(status), StatusSet: set})
+	return all[0]
+}
+
+// wantStatus checks ann's status a second later.
+func (c *crowd) wantStatus(when, want string) {
+	c.Helper()
+	time.Sleep(time.Second)
+	if got := c.node(1).List(c.Context(), "room", "", 1).Members[0].Status; string(got) != want {
+		c.Errorf("%s: got %q, want %q", when, got, want)
+	}
+}
+
+func TestTheStatusThatWasSetLastWinsHoweverTabsReconnect(t *testing.T) {
+	for _, node := range []int{1, 2} {
+		inCrowd(t, 2, func(c *crowd) {
+			away, cleared := time.Now().Add(-time.Hour), time.Now().Add(-time.Minute)
+			c.joinWith(1, "null", cleared)
+			hidden := c.joinWith(node, "1", away)
+			c.wantStatus("the hidden tab joins last", "")
+			for _, outage := range []time.Duration{time.Second, time.Minute} {
+				hidden.Leave(4 * time.Second)
+				time.Sleep(outage)
+				hidden = c.joinWith(node, "1", away)
+				c.wantStatus("it reconnects after "+outage.String(), "")
+			}
+			hidden.Leave(4 * time.Second)
+			time.Sleep(2 * time.Second)
+			c.joinWith(node, "1", time.Now().Add(-time.Second))
+			c.wantStatus("it has set the same status again while offline", "1")
+		})
+	}
+}
+
+func TestADelayedPollDoesNotRenewItsStatus(t *testing.T) {
+	inCrowd(t, 1, func(c *crowd) {
+		set := time.Now()
+		time.Sleep(time.Millisecond)
+		c.joinWith(1, "2", time.Now())
+		time.Sleep(time.Millisecond)
+		for _, latency := range []time.Duration{0, statusJitter / 2, 0, 0, 2 * time.Second} {
+			c.joinWith(1, "1", set.Add(latency)).Leave(15 * time.Second)
+			c.wantStatus("a poll that took "+latency.String(), "2")
+		}
+	})
+}
+
+func TestAFreshStatusOutranksOneFromAFastClock(t *testing.T) {
+	now := time.Now()
+	ahead := memberStatus{at: now.Add(time.Minute).UnixNano()}
+	for age, want := range map[time.Duration]bool{0: true, time.Millisecond: true, time.Hour: false} {
+		var c connection
+		c.set([]byte("1"), now.Add(-age), ahead, now)
+		if got := c.status.at > ahead.at; got != want {
+			t.Errorf("age %v: got %t, want %t", age, got, want)
+		}
+	}
+}

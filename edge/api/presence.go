@@ -41,6 +41,8 @@ type Entry struct {
 	ID     string // "": the connection is no member, and only gets changes
 	Info   []byte // nil keeps the member's info
 	Status []byte // nil keeps the member's status; JSON null clears it
+	// StatusSet is when the client set Status; zero means now.
+	StatusSet time.Time
 	// Capacity, unless 0, rejects a new member of a topic that has this many, and makes the
 	// first lists complete.
 	Capacity int

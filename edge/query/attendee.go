@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"net/url"
+	"strconv"
+	"time"
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/edge/auth"
@@ -12,19 +14,23 @@ import (
 	"github.com/pushd/pushd/protocol/wire"
 )
 
+// maxStatusAge is what any greater age counts as. A client whose clock has jumped can report one.
+const maxStatusAge = 10 * 365 * 24 * time.Hour
+
 // Attendee is what a reader asks for about presence. nil means nothing.
 type Attendee struct {
 	member string // member id; "": none
 	Info   json.RawMessage
 	watch  bool // get changes without being a member
 
-	Status json.RawMessage // set by the client, whatever its token says
+	Status    json.RawMessage // set by the client, whatever its token says
+	StatusSet time.Time       // when the client set Status, by this node's clock; zero: it has not said
 	// Capacity is for protocols whose member lists have no pages; see [api.Entry]. If it is
 	// set, a subscription that misses changes fails instead of receiving a new list.
 	Capacity int
 }
 
-// parseAttendee parses presence=1 or presence=watch, with watch=, member=, info= and status=.
+// parseAttendee parses presence=1 or presence=watch, with watch=, member=, info=, status= and status_age_ms=.
 func parseAttendee(v url.Values) (*Attendee, error) {
 	watch := v.Get("presence") == "watch"
 	if !watch {
@@ -42,7 +48,22 @@ func parseAttendee(v url.Values) (*Attendee, error) {
 	if err == nil {
 		a.Status, err = wire.CheckStatus([]byte(v.Get("status")))
 	}
+	if err == nil {
+		a.StatusSet, err = parseStatusAge(v.Get("status_age_ms"), time.Now())
+	}
 	return a, err
+}
+
+// parseStatusAge returns the time that lies so many milliseconds back, or the zero time for "".
+func parseStatusAge(text string, now time.Time) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	ms, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return time.Time{}, protocol.BadRequest.Errorf("status_age_ms is %s; send the whole milliseconds since the status was set, or omit it", protocol.Quote(text))
+	}
+	return now.Add(-time.Duration(min(ms, uint64(maxStatusAge.Milliseconds()))) * time.Millisecond), nil
 }
 
 // NewAttendee checks a member id and info.

@@ -86,6 +86,15 @@ export function runLogged(run) { (async () => run())().catch((err) => console.er
 /** setTimeout for a delay that an application has chosen, which may be Infinity. @param {() => void} run @param {number} ms @returns {any} */
 export function startTimer(run, ms) { return setTimeout(run, Math.min(ms, LONGEST_TIMER_MS)); }
 
+/**
+ * Measures on both clocks, because the monotonic one can stop during a suspend, and the wall clock can be set back.
+ * @returns {() => number} the milliseconds since this call
+ */
+export function stopwatch() {
+  const now = () => globalThis.performance?.now() ?? 0, monotonic = now(), wall = Date.now();
+  return () => Math.max(now() - monotonic, Date.now() - wall);
+}
+
 /** The reason with which a TimeLimit aborts a request that takes too long. */
 class RequestTimeout extends Error {}
 

@@ -55,6 +55,9 @@ func (c *SubscribeCommand) UnmarshalJSON(text []byte) error {
 	if o.Has("envelope") {
 		c.Envelope = new(isOn("envelope"))
 	}
+	if age, err := strconv.ParseUint(o.Get("status_age_ms"), 10, 64); err == nil { // the server validates Options
+		c.StatusAgeMS = &age
+	}
 	return err
 }
 

@@ -58,8 +58,10 @@ type SubscribeCommand struct {
 	Watch    bool            `json:"watch,omitempty"`  // with presence: be told of members without being one
 	Info     json.RawMessage `json:"info,omitempty"`   // with presence: what the member tells others about itself
 	Status   json.RawMessage `json:"status,omitempty"` // with presence: like Info, but a token does not override it
-	Envelope *bool           `json:"envelope,omitempty"`
-	OnGap    string          `json:"on_gap,omitempty"` // "error" ends the subscription at a gap; "" continues
+	// StatusAgeMS says how long ago the client set Status, so that a reconnect does not make it the newest; nil: now.
+	StatusAgeMS *uint64 `json:"status_age_ms,omitempty"`
+	Envelope    *bool   `json:"envelope,omitempty"`
+	OnGap       string  `json:"on_gap,omitempty"` // "error" ends the subscription at a gap; "" continues
 	Filter
 	Deletions bool `json:"deletions,omitempty"` // report the deletion of a topic as a gap, even if no event is lost
 

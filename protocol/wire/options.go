@@ -63,6 +63,7 @@ var readOptions = newOptionTable(map[string]option{
 	"member":                          {name: "member", takes: orNumber},
 	"info":                            {name: "info", takes: anyJSON},
 	"status":                          {name: "status", takes: anyJSON},
+	"statusagems":                     {name: "status_age_ms", takes: orNumber},
 
 	// Other products have these. Ignoring one would select other events, or deliver them early or to several workers.
 	// Any other name may be a gateway's or the application's own, and must stay unrelated.

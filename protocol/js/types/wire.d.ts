@@ -30,6 +30,11 @@ export declare function abortable<T>(result: T | Promise<T>, signal: AbortSignal
 export declare function runLogged(run: () => unknown): void;
 /** setTimeout for a delay that an application has chosen, which may be Infinity. @param {() => void} run @param {number} ms @returns {any} */
 export declare function startTimer(run: () => void, ms: number): any;
+/**
+ * Measures on both clocks, because the monotonic one can stop during a suspend, and the wall clock can be set back.
+ * @returns {() => number} the milliseconds since this call
+ */
+export declare function stopwatch(): () => number;
 /** Aborts a request that takes too long, or that is no longer wanted. */
 export declare class TimeLimit {
     ms: number;

@@ -159,3 +159,20 @@ test("a member without an id joins on every transport, and keeps its id when it 
   }
   blocked.close();
 });
+
+test("the status that was set last wins after a reconnect", () => Promise.all(["ws", "sse", "longpoll", "poll"].map(async (via) => {
+  const topic = `tabs.${via}`, member = async () => (await client.presence(topic)).members?.[0];
+  const join = (status) => client.subscribe(topic, { via, pollMs: 50, presence: { member: "ann", status } });
+  const hidden = join("away");
+  await until(async () => (await member())?.status === "away");
+  const { options, statusAge } = hidden;
+  hidden.statusAge = () => statusAge() + 60000; // it was set long before the other tab's
+  join("here");
+  await until(async () => (await member()).status === "here");
+  options.presence.info = "back"; // shows when the next join has arrived
+  hidden.reopen();
+  await until(async () => (await member()).info === "back");
+  assert.equal((await member()).status, "here", via);
+  hidden.setStatus("busy");
+  await until(async () => (await member()).status === "busy");
+})));
