@@ -51,8 +51,8 @@ export async function withToken(request) {
 export function api(path, { method = "GET", body, signal, timeoutMs } = {}) {
   const json = body === undefined ? {} : { body: JSON.stringify(body), headers: { "Content-Type": "application/json" } };
   return withToken(async () => {
-    const text = await (await client.request(path, { method, signal, ...json }, method === "GET" ? timeoutMs : ACTION_MS)).text();
-    return text ? JSON.parse(text) : null;
+    const response = await client.request(path, { method, signal, ...json }, method === "GET" ? timeoutMs : ACTION_MS);
+    return response.body === null ? null : response.json(); // the client's json() keeps 64-bit integers
   });
 }
 

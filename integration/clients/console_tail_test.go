@@ -68,6 +68,8 @@ func (u *consoleUser) erasesAnEvent() {
 	u.shows(".events pre", "{}")
 	u.finds("/v1/topics/"+topic+"/events?after=-1", "pushd.erased")
 	u.finds("/v1/topics/"+topic+"/events?before=2", `"note"`)
+	u.asks(http.MethodPost, "/v1/events", `[{"topic":"`+topic+`","data":{"id":820982911946154509}}]`)
+	u.visits("topics/"+topic+"?event=3", "820982911946154509")
 }
 
 // shiftingScrollBack publishes before every request, and shortens the pages.

@@ -2,6 +2,7 @@
 
 import { kind, required, signature } from "./arguments.js";
 import { fromBase64, utf8 } from "./bytes.js";
+import { parseExactly } from "./json.js";
 
 const FIRST_PAUSE_MS = 250;
 const LONGEST_PAUSE_MS = 4000;
@@ -198,7 +199,7 @@ export function decode(event) {
 /** @param {string} text */
 export function parse(text) {
   try {
-    return JSON.parse(text);
+    return parseExactly(text);
   } catch {
     throw new PushdError("unreachable", "the response is not from pushd; check the proxy");
   }
