@@ -158,6 +158,7 @@ export class Tail {
     const subscription = client.subscribe(this.topic, {
       after,
       via: this.via,
+      types: ["*", "pushd.erased"], // the pages of history have placeholders too
       onEvent: (event) => {
         if (event.offset && !this.isPattern) {
           if (epoch && event.epoch !== epoch) this.#receive({ text: "The topic was recreated. The events below belong to its previous epoch.", size: 0 });

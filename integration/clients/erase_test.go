@@ -76,7 +76,7 @@ func TestGoErasesAndReadsPlaceholders(t *testing.T) {
 		}
 	}
 	for _, transport := range []client.Transport{client.WebSocket, client.SSE, client.LongPoll, client.ShortPoll} {
-		sub, err := c.Subscribe(ctx, client.SubscribeOptions{Topics: []string{"room"}, After: "earliest", Transport: transport})
+		sub, err := c.Subscribe(ctx, client.SubscribeOptions{Topics: []string{"room"}, After: "earliest", Transport: transport, Types: []string{"*", protocol.ErasedType}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -38,7 +38,7 @@ const (
 )
 
 var javaScriptPlants = []plant{
-	{"subscription.js", `if (this.filter.matches(event)) {`, `for (let n = ` + javaScriptTimes + `; n > 0; n--) {`},
+	{"subscription.js", `if (event.type !== ERASED_TYPE || this.filter.namesPlaceholders) {`, `for (let n = ` + javaScriptTimes + `; n > 0; n--) {`},
 	{"consume.js", `await this.call(event, attempt);`, `for (let n = ` + javaScriptTimes + `; n > 0; n--) await this.call(event, attempt);`},
 	{"subscription.js", `return this.notify("onGap", gap);`, `;`},
 	{"consume.js", `of gaps ?? []`, `of []`},
@@ -68,7 +68,7 @@ var goPlants = []plant{
 	{"subscribe.go", `case m.gap != nil && s.options.OnGap == nil:`, `case m.gap != nil: case false:`},
 	{"consumer.go", `Pulled{Gaps: response.Gaps}`, `Pulled{}`},
 	{"consume_lease.go", `err = w.handler(ctx, d)`, `err = nil; for range times(&d.Event) { err = w.handler(ctx, d) }`},
-	{"consumer.go", `return readPulled(body, err)`, `pulled, err := readPulled(body, err)
+	{"consumer.go", `return readPulled(c.retry(ctx, pullRequest(name, o)))`, `pulled, err := readPulled(c.retry(ctx, pullRequest(name, o)))
 		for i, d := range pulled.Events {
 			if times(&d.Event) == 0 { pulled.Events[i].Type = "" }
 			if times(&d.Event) == 2 { pulled.Events = append(pulled.Events, d) }

@@ -1,6 +1,7 @@
 // Follows one resumable stream, and keeps its text and status for a page.
 
 import { record, required, signature } from "./arguments.js";
+import { EVERY_TYPE } from "./filter.js";
 import { STREAM_OPTIONS, STREAM_TOPIC } from "./live-options.js";
 import { CLIENT, OBSERVER } from "./signatures.js";
 import { SILENCE_MS, Transcript, closedError, expiredError, isRestart, lastRestart } from "./transcript.js";
@@ -45,6 +46,7 @@ export class LiveStream {
     this.source = { topic, silenceMs, onChange };
     this.subscription = client.subscribe(topic, {
       after: "earliest",
+      types: EVERY_TYPE,
       via,
       pollMs,
       onEvent: async (event) => this.take(await transcript, event),

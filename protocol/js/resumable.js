@@ -2,6 +2,7 @@
 // stream-writer.js their writers.
 
 import { CALLBACK, FLAG, FUNCTION, having, kind, milliseconds, numeric, record, required, signature } from "./arguments.js";
+import { EVERY_TYPE } from "./filter.js";
 import { PlainWriter, RestartingWriter, endStream, lastPage } from "./stream-writer.js";
 import { SILENCE_MS, Transcript, closedError, expiredError, isRestart, lastRestart, restartedError } from "./transcript.js";
 import { PushdError, SEGMENT, escapeSegment, onAbort, startTimer } from "./wire.js";
@@ -170,7 +171,7 @@ class StoredStream {
     const { client, topic, options: { silenceMs = SILENCE_MS } } = this;
     let /** @type {unknown} */ failure = closedError(topic), /** @type {Transcript | undefined} */ transcript;
     let lastHarmless = skip > 0 ? 2 : Infinity; // a restart after this offset may replace text that the caller has; a queued job's is at 2
-    const subscription = client.subscribe(topic, { after: "earliest", onGap: async (gap) => (await locate()).survives(gap) || fail(expiredError(topic)) });
+    const subscription = client.subscribe(topic, { after: "earliest", types: EVERY_TYPE, onGap: async (gap) => (await locate()).survives(gap) || fail(expiredError(topic)) });
     /** @type {number | Promise<number> | undefined} the offset at which the text begins */
     let restart = own?.restart;
     /** @type {(first?: PushdEvent) => Promise<Transcript>} */

@@ -3,6 +3,7 @@
 // A stream is a topic: a start event, a string per chunk, and an end event with the outcome. A start with the payload
 // "restart" begins the text again. If the first id ends with its offset, all must, so that readers notice a lost chunk.
 
+import { ERASED_TYPE } from "./filter.js";
 import { PushdError } from "./wire.js";
 
 /** @import { Client, Gap, PushdEvent } from "./pushd.js" */
@@ -72,7 +73,7 @@ export class Transcript {
     if (offset === 1 || restart) this.numbered = offset === 1 && id.endsWith(".1");
     if (end ? data === "failed" : type === "failed") throw failedError(topic);
     if (end || restart) return ""; // anyone may stop a stream, so the id of an end has no number
-    if (type === "pushd.erased") throw malformed(`event ${offset} of the stream ${topic} was erased`);
+    if (type === ERASED_TYPE) throw malformed(`event ${offset} of the stream ${topic} was erased`);
     const numbered = this.numbered || this.stem && id.startsWith(this.stem); // a replaced writer's chunk can follow the restart
     if (numbered && !id.endsWith(`.${offset}`)) {
       throw malformed(`the stream ${topic} has lost a chunk or has a second writer: its first id ends with .1, but event ${offset} has the id ${JSON.stringify(id)}`);

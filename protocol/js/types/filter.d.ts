@@ -1,6 +1,7 @@
-/** @import { PushdEvent } from "./pushd.js" */
-import type { PushdEvent } from "./pushd.js";
-/** Selects events by type and headers. The client applies it to what it receives, because older nodes ignore filters. */
+export declare const ERASED_TYPE = "pushd.erased";
+/** The types of a subscription that receives every event, including the placeholders of erased ones. */
+export declare const EVERY_TYPE: string[];
+/** Selects events by type and headers. */
 export declare class Filter {
     types: string[];
     /** @type {Map<string, string[]>} */
@@ -11,6 +12,8 @@ export declare class Filter {
         headers?: [string, string[]][];
     });
     get empty(): boolean;
+    /** Whether the types ask for erased events. A bare wildcard does not. */
+    get namesPlaceholders(): boolean;
     /** The fields of a subscribe command. */
     fields(): {
         types?: undefined;
@@ -23,6 +26,4 @@ export declare class Filter {
     };
     /** @param {URLSearchParams} q */
     addTo(q: URLSearchParams): URLSearchParams;
-    /** @param {PushdEvent} event */
-    matches({ end, type, headers }: PushdEvent): boolean;
 }

@@ -146,14 +146,18 @@ class Client:
         topics: str | Iterable[str],
         *,
         after: str | int | datetime | None = None,
+        types: str | Iterable[str] | None = None,
         on_gap: Callable[[Gap], object] | None = None,
     ) -> Subscription:
         """Subscribes to topics and patterns. It returns once a node has responded, and retries outages indefinitely.
 
         after is a cursor, "latest" (the default), "earliest", -10 for the last 10 events of each topic, "@10m" or a
         datetime. on_gap is called during the iteration if events were removed unread; without it, that is logged.
+
+        types selects events by type or pattern, such as "order.*". Erased events are skipped unless it names
+        "pushd.erased"; add "*" for all others.
         """
-        pages = Pages(self._cluster, topics, after)
+        pages = Pages(self._cluster, topics, after, types)
         if on_gap is not None:
             _arguments.check_function("on_gap", on_gap, "gap")
         return Subscription(self._driver, pages, on_gap)

@@ -8,21 +8,25 @@ from urllib.parse import quote_plus, urlencode
 from . import _arguments
 from ._cluster import Cluster, log, pace_empty_poll
 from ._errors import InvalidArgument
-from ._events import Event, Gap, read_event, read_gaps
+from ._events import ERASED_TYPE, Event, Gap, read_event, read_gaps
 from ._steps import Request, Steps
 
 PAGE_EVENTS = 1000
+EVERY_TYPE = ("*", ERASED_TYPE)  # also selects the placeholders of erased events
+PLACEHOLDER_TERMS = frozenset((ERASED_TYPE, "pushd.*", "pushd.**"))  # a bare wildcard does not ask for them
 
 
 class Pages:
     """A position in some topics, and the events and gaps that were read but not yet passed to the application."""
 
-    def __init__(self, cluster: Cluster, topics: object, after: object, **filters: str) -> None:
+    def __init__(self, cluster: Cluster, topics: object, after: object, types: object = None) -> None:
         names = [_arguments.topic(name, _arguments.PATTERN) for name in _arguments.texts("topic", topics)]
         if not names:
             raise InvalidArgument("topics must have at least one topic or pattern", "bad_topic")
         self._cluster = cluster
-        self._query = urlencode({"topic": names, **filters}, doseq=True)
+        terms = [] if types is None else _arguments.texts("types", types)
+        self._query = urlencode({"topic": names, "type": terms}, doseq=True)
+        self._skips_placeholders = PLACEHOLDER_TERMS.isdisjoint(terms)
         self._cursor = _arguments.start_position(after)
         self._page_cursor = self._cursor  # follows the pending items
         self.ended = False  # no page follows
@@ -61,10 +65,13 @@ class Pages:
         items, cursor, self.ended = yield from self._cluster.call(
             request, _read_page, proven=not first, subscribing=True
         )
-        self.pending = items[::-1]
+        self.pending = [item for item in reversed(items) if not self._skips(item)]
         self._cursor, self._page_cursor = self._page_cursor, cursor
         if not items and not first:
             yield pace_empty_poll(began)
+
+    def _skips(self, item: Event | Gap) -> bool:
+        return self._skips_placeholders and isinstance(item, Event) and item.type == ERASED_TYPE
 
     def _request(self, longest_wait: float, failures: int) -> Request:
         wait = 0 if failures else longest_wait  # without a wait, a silent node is left soon

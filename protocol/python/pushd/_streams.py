@@ -18,7 +18,7 @@ from uuid import uuid4
 from . import _arguments, _calls
 from ._cluster import RESPONSE_TIMEOUT, Cluster
 from ._errors import Error, InvalidArgument
-from ._events import Event, Gap, Published, read_ended, read_event, read_published
+from ._events import ERASED_TYPE, Event, Gap, Published, read_ended, read_event, read_published
 from ._pages import Pages
 from ._steps import Request, Steps
 
@@ -120,7 +120,7 @@ class Outbox:
 
     def _begin(self, start: Published) -> Pages:
         self._first, self._epoch = start.offset, start.epoch
-        return Pages(self._cluster, self.topic, start.cursor, type="start")  # an end passes every filter
+        return Pages(self._cluster, self.topic, start.cursor, types="start")  # an end passes every filter
 
     def _disturbed(self) -> Error:
         return Error("stream_failed", f"the stream {self.topic} was deleted or has a second writer", 409)
@@ -318,7 +318,7 @@ class Transcript:
             return "has failed in its writer; see the writer's log"
         if event.end:
             return None  # anyone may stop a stream, so its id has no number
-        if event.type == "pushd.erased":
+        if event.type == ERASED_TYPE:
             return f"is incomplete: event {event.offset} was erased"
         late = self._stem and event.id.startswith(self._stem)  # a replaced writer's chunk can follow the restart
         if (self._numbered or late) and not event.id.endswith(f".{event.offset}"):

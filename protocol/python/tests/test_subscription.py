@@ -25,6 +25,16 @@ class Subscriptions(Case):
         cursors = [subscription.cursor] + [next(subscription) and subscription.cursor for _ in range(2)]
         self.assertEqual(cursors, ["C0", "C1", "P"])
 
+    def test_placeholders_are_skipped_unless_types_names_them(self) -> None:
+        _, body = page("P", 1, 2, 3, ended=True)
+        for event in body["events"][::2]:
+            event["type"] = "pushd.erased"
+        for types, want in (None, [2]), (["*"], [2]), (["*", "pushd.erased"], [1, 2, 3]):
+            node = self.node((200, body))
+            subscription = pushd.Client(node.url).subscribe("a", types=types)
+            self.assertEqual((offsets(subscription), subscription.cursor), (want, "P"))
+            self.assertEqual(node.seen[0].query.get("type"), types)
+
     def test_a_page_may_take_longer_to_download_than_the_timeout(self) -> None:
         self.patch("pushd._cluster.RESPONSE_TIMEOUT", 2)
         node = self.node(page("P", 1, ended=True))

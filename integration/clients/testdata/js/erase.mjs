@@ -49,10 +49,10 @@ test("an erasure is retried until a node confirms it", async () => {
   assert.deepEqual(await stored("retried"), [{}]);
 });
 
-test("LiveState reduces placeholders", async () => {
+test("LiveState skips placeholders", async () => {
   const live = new LiveState(client, "room", { initial, load: () => [], reduce: (state, { data }) => [...state, data] });
   await until(() => live.snapshot.state.includes("kept"));
-  assert.deepEqual(live.snapshot.state, [{}, {}, "kept"]);
+  assert.deepEqual(live.snapshot.state, ["kept"]);
 });
 
 test("pusher-js recovers past a placeholder", async (t) => {
@@ -77,9 +77,9 @@ for (const release of [resolve("node_modules/@pushd/client"), ...process.argv.sl
   };
 
   test(`${release} reads past placeholders on every transport`, async (t) => {
-    const reader = await connect(t);
+    const reader = await connect(t), asking = release.endsWith("@pushd/client") && { types: ["*", "pushd.erased"] };
     for (const via of ["ws", "sse", "longpoll", "poll"]) {
-      const seen = [], subscription = reader.subscribe("room", { after: "earliest", via, onEvent: ({ type, data }) => seen.push(type ?? data) });
+      const seen = [], subscription = reader.subscribe("room", { after: "earliest", via, ...asking, onEvent: ({ type, data }) => seen.push(type ?? data) });
       await until(() => seen.includes("kept"));
       subscription.close();
       assert.deepEqual(seen, ["pushd.erased", "pushd.erased", "kept"], via);

@@ -81,6 +81,17 @@ const scenarios = {
     await becomes(() => heard, ["A", "B"]);
   },
 
+  async "a handler's temporary error is logged until there is an onError"(client, topic) {
+    const { error } = console, seen = [], onEvent = ({ data }) => Promise.reject({ temporary: true, data });
+    console.error = ({ data }) => seen.push("logged " + data);
+    const view = mount(({ onError }) => useEvents(client, topic, { after: "earliest", onEvent, onError }));
+    await client.publish(topic, "A");
+    await becomes(() => seen, ["logged A"]).finally(() => { console.error = error; });
+    view.render({ onError: ({ data }) => seen.push("told " + data) });
+    await client.publish(topic, "B");
+    await becomes(() => seen, ["logged A", "told B"]);
+  },
+
   async "initial is used once, and only for its topics"(client, topic) {
     const initial = await preload(client, topic, () => "server");
     await client.publish(topic, "+1");

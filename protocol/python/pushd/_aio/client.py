@@ -134,12 +134,13 @@ class AsyncClient:
         topics: str | Iterable[str],
         *,
         after: str | int | datetime | None = None,
+        types: str | Iterable[str] | None = None,
         on_gap: Callable[[Gap], object] | None = None,
     ) -> Coroutine[Any, Any, AsyncSubscription]:
         """Subscribes as Client.subscribe does; await it. on_gap may be async."""
 
         async def subscribe() -> AsyncSubscription:
-            pages = Pages(self._cluster, topics, after)
+            pages = Pages(self._cluster, topics, after, types)
             if on_gap is not None:
                 _arguments.check_callback("on_gap", on_gap, "gap")
             await self._driver.run(pages.start())

@@ -6,7 +6,7 @@ from .. import _arguments
 from .._cluster import POLL_WAIT, Cluster
 from .._errors import Error, InvalidArgument
 from .._events import Event
-from .._pages import Pages
+from .._pages import EVERY_TYPE, Pages
 from .._streams import Outcome, Transcript, beginning, last_events
 from .driver import Driver
 from .tasks import Errand, join, stop
@@ -18,7 +18,7 @@ class StreamReader:
     def __init__(self, driver: Driver, cluster: Cluster, topic: str, silence: float) -> None:
         self._driver, self._cluster, self._silence = driver, cluster, silence
         self._topic = _arguments.topic(topic)
-        self._pages = Pages(cluster, self._topic, "earliest")
+        self._pages = Pages(cluster, self._topic, "earliest", EVERY_TYPE)
         self._transcript = Transcript(self._topic)
         self._fetching = Errand(driver.tasks, self._fetch)
         self._found = False  # until then, the pending events may be of a replaced attempt
@@ -98,7 +98,7 @@ class StreamReader:
         if any((event.epoch, event.offset) == (restart.epoch, restart.offset) for event in head):
             self._pages.pending = [event for event in reversed(head) if event.offset > restart.offset]
         else:
-            self._pages = Pages(self._cluster, self._topic, restart.cursor)
+            self._pages = Pages(self._cluster, self._topic, restart.cursor, EVERY_TYPE)
 
     async def _poll(self) -> None:
         """Returns at any event, such as a heartbeat."""

@@ -24,6 +24,11 @@ class Erasing(unittest.IsolatedAsyncioTestCase):
         results = [client.publish("room", data) for data in ("secret", b"secret", "kept")]
         with client.subscribe("room", after="earliest") as events:
             client.erase([next(events), results[1]])
+        with client.subscribe("room", after="earliest", types=["*", "pushd.erased"]) as events:
+            got = [(event.type, event.data) for event in islice(events, 3)]
+        self.assertEqual(got, [("pushd.erased", {}), ("pushd.erased", {}), (None, "kept")])
+        with client.subscribe("room", after="earliest") as events:
+            self.assertEqual(next(events).data, "kept")
 
     async def test_each_event_of_a_stream(self) -> None:
         async with pushd.AsyncClient(URL) as client:
@@ -41,8 +46,7 @@ class Erasing(unittest.IsolatedAsyncioTestCase):
 class Reading(unittest.IsolatedAsyncioTestCase):
     def test_a_subscription_reads_past_placeholders(self) -> None:
         with pushd.Client(URL).subscribe("room", after="earliest") as events:
-            got = [(event.type, event.data) for event in islice(events, 3)]
-        self.assertEqual(got, [("pushd.erased", {}), ("pushd.erased", {}), (None, "kept")])
+            self.assertEqual(next(event.data for event in events if event.type != "pushd.erased"), "kept")
 
     @unittest.skipUnless(hasattr(pushd, "AsyncClient"), "this release has no streams")
     async def test_a_stream_is_whole_or_fails(self) -> None:

@@ -117,6 +117,7 @@ async function enter(next) {
   const members = new Members();
   const subscription = client.subscribe(`chat.${room.name}`, {
     after,
+    types: ["*", "pushd.erased"], // an erased message keeps its row
     presence: { status: $("status").value },
     onEvent: receive,
     onGap: () => notify("Some messages expired while you were offline."),
