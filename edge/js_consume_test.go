@@ -99,10 +99,8 @@ got = await work({ events: Object.keys(thrown), handler: failing, worker: "w1" }
 assert.deepEqual([got.bodies[0].worker, ...nacks(got)], ["w1", { error: "declined" }, { delay: "43200000ms", error: "busy" },
   { dead: true, error: '{"deadLetter":true,"retryDelayMs":5}' }, { error: "é".repeat(512) }, { error: "the handler threw a value that has no text" }]);
 
-// An older node rejects both fields once. They are offered again later, because it may have been upgraded.
-const isNew = ({ worker, error }) => worker || error;
-got = await work({ events: ["later"], ms: 320000, handler: failing, refuse: (_, seen) => isNew(seen.bodies.at(-1)) && problem(400, "bad_json") });
-assert.deepEqual([got.bodies.filter(isNew).length, nacks(got), got.reports, got.error], [2, [{ delay: "43200000ms" }], ["busy"], undefined]);
+// The default label ends with the process id.
+got = await work({ events: ["e"], handler() {} });
 assert.match(got.bodies[0].worker, new RegExp(".:" + process.pid + "$"));
 
 // A timeout aborts the handler, fails the attempt and frees its place, even if the handler never returns.

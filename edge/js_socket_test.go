@@ -4,7 +4,7 @@ package edge
 
 import "testing"
 
-// jsTraffic records the publish requests and the WebSockets of all clients. Released is a socket to a node that sends no hello.
+// jsTraffic records the publish requests and the WebSockets of all clients.
 const jsTraffic = `
 const posts = [], sockets = [], realFetch = fetch;
 globalThis.fetch = (to, init) => (init.method === "POST" && posts.push({ to, ...init }), realFetch(to, init));
@@ -13,24 +13,18 @@ globalThis.WebSocket = class extends WebSocket {
   constructor(...how) { super(...how); sockets.push(this); }
   send(text) { this.sent.push(text); if (!this.mute) super.send(text); }
 };
-class Released extends WebSocket {
-  constructor(to, protocols) { super(to.replace("hello=", "unknown="), protocols); }
-  send(text) { super.send(text.replace(/"sub":\d+,/, "")); }
-}
 const openSockets = () => sockets.filter((s) => s.readyState === 1).length;
 `
 
 func TestJavaScriptSubscriptionsToOneTopicShareAWebSocket(t *testing.T) {
 	newSite(t).playScript(jsTraffic + `
-for (const [WebSocket, want] of [[globalThis.WebSocket, 1], [Released, 10]]) {
-  const c = new Client({ url, WebSocket }), subs = await Promise.all(range(10).map((i) => watch(c, "one", { types: "t" + i })));
-  await until(() => openSockets() === want);
-  subs.shift().close();
-  for (const i of range(10)) await client.publish("one", i, { type: "t" + i });
-  for (const [i, sub] of subs.entries()) await sub.want(i + 1);
-  c.close();
-  await until(() => !openSockets());
-}
+const c = new Client({ url }), subs = await Promise.all(range(10).map((i) => watch(c, "one", { types: "t" + i })));
+assert.equal(openSockets(), 1);
+subs.shift().close();
+for (const i of range(10)) await client.publish("one", i, { type: "t" + i });
+for (const [i, sub] of subs.entries()) await sub.want(i + 1);
+c.close();
+await until(() => !openSockets());
 `)
 }
 
@@ -83,14 +77,11 @@ sockets.at(-1).close();
 await assert.rejects(dropped, { code: "unreachable" });
 assert.equal((await retried).offset, 1);
 
-for (const options of [{ fetch }, { WebSocket: Released }]) {
-  const plain = new Client({ url, ...options }), sub = await watch(plain, "plain");
-  posts.length = 0;
-  await plain.publish("plain", 1, { ack: "none" });
-  await sub.want(1);
-  assert.equal(posts.length, 1);
-  plain.close();
-}
+const plain = new Client({ url, fetch }), sub = await watch(plain, "plain");
+posts.length = 0;
+await plain.publish("plain", 1, { ack: "none" });
+await sub.want(1);
+assert.equal(posts.length, 1);
 `)
 }
 

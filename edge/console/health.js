@@ -4,7 +4,7 @@ import { bytes, count } from "./page.js";
 /**
  * @typedef {{level: "bad"|"warn"|"off", title: string, detail?: string, problems?: string[], impact?: string, remedy?: string, href?: string}} Finding
  * @typedef {{node: string, voter: boolean, current: boolean, lag_ms: number}} Replica
- * @typedef {{health?: {status: string, problems: string[], warnings: string[]}}} Cluster
+ * @typedef {{health: {status: string, problems: string[], warnings: string[]}}} Cluster
  * @typedef {{node: string, samples?: {client_memory_bytes: number, client_memory_limit_bytes: number}[]}} NodeStats
  * @typedef {{id: string, url: string, state: string, state_reason: string, last_error: string, lag: {events: number}, stats: {dead: number}}} Webhook
  * @typedef {{name: string, state: string, state_reason: string, lag: {events: number}, leased: number, dead_letters: number}} Consumer

@@ -41,7 +41,7 @@ function summary(status, reports) {
   const endpoints = reports.flatMap((r) => r.endpoints ?? []);
   const size = `${count(status.nodes.filter((n) => n.state !== "left").length, "node")}, ${count(status.partitions.length, "partition")} with ${count(Math.min(...status.partitions.map((p) => p.replicas.length)), "replica")} each.`;
   const clear = !findings.length && !endpoints.length && reports.every((r) => r.findings) ? h("p.health.good", {}, `Healthy. ${size}`) : h("p.health.off", {}, `Nodes and partitions are healthy. ${size}`);
-  const warnings = otherWarnings(status.health?.warnings ?? [], reports.flatMap((r) => r.consumers ?? []));
+  const warnings = otherWarnings(status.health.warnings, reports.flatMap((r) => r.consumers ?? []));
   return [trouble ? findingCard(trouble) : clear, ...findings.map(findingCard), ...warnings.map((text) => h("p.finding.warn", {}, `Warning: ${text}`)), ...endpoints.map(findingCard)];
 }
 

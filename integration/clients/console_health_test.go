@@ -24,7 +24,6 @@ func (u *consoleUser) diagnoses() {
 		`clusterFindings(cluster("healthy"))`:                                "",
 		`clusterFindings(cluster("degraded"))`:                               "warn: The cluster is degraded",
 		`clusterFindings(cluster("critical"))`:                               "bad: The cluster is critical",
-		`clusterFindings({})`:                                                "off: Cluster health is unknown",
 		`webhookFindings([webhook(), webhook({ state: "disabled" })], 1000)`: "warn: 2 webhooks need attention",
 		`webhookFindings([webhook()], 1000)`:                                 "warn: Webhook had recent failures: U",
 		`webhookFindings([webhook({ state: "disabled" })], 1000)`:            "warn: Webhook disabled: U",
@@ -50,19 +49,20 @@ func (u *consoleUser) diagnoses() {
 	u.showsARemedy()
 }
 
-// showsARemedy expects the overview. It removes the verdict from the node's responses, as an older release would.
+// showsARemedy expects the overview. It replaces the node's metrics by those of one that is short of memory.
 func (u *consoleUser) showsARemedy() {
 	u.t.Helper()
 	u.run(`import("./page.js").then(({ client }) => {
 	const request = client.request;
 	client.request = async function (path, ...rest) {
-		const response = await request.call(this, path, ...rest);
-		return path === "/v1/cluster" ? Response.json({ ...await response.json(), health: undefined }) : response;
+		const metrics = "go_memstats_sys_bytes 1e+09\ngo_memstats_heap_released_bytes 0\ngo_gc_gomemlimit_bytes 1e+09\n";
+		return path === "/metrics" ? new Response(metrics) : request.call(this, path, ...rest);
 	};
 	return "";
 })`)
-	u.sees("Cluster health is unknown", "Remedy: Run pushctl cluster status.")
-	u.shows(".finding.off code", "pushctl cluster status")
+	u.visits("topics")
+	u.visits("overview", "Remedy: Raise the container's memory limit or GOMEMLIMIT")
+	u.shows(".finding code", "GOMEMLIMIT")
 }
 
 // warnsOnce checks that the overview repeats neither a finding nor a warning that several nodes have.

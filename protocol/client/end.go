@@ -14,6 +14,8 @@ import (
 // io.EOF, it reports completion. It wraps [ErrEnded].
 var ErrTopicEnded = fmt.Errorf("%w: all of its topics have ended", ErrEnded)
 
+var errNotEnded = errors.New("the server refused an event stream, but its topics have not ended")
+
 // End ends a topic with an optional payload. See [Client.EndEvent].
 func (c *Client) End(ctx context.Context, topic string, data []byte) (protocol.Published, error) {
 	return c.EndEvent(ctx, Event{Topic: topic, Data: data}, PublishOptions{})
@@ -39,39 +41,23 @@ func (c *Client) EndEvent(ctx context.Context, event Event, o PublishOptions) (r
 	return retryJSON[protocol.Published](ctx, c, request{method: http.MethodPost, path: path, header: o.header(event.ContentType), body: event.Data})
 }
 
-// exhaustedStream stands in for an event stream that the server refuses with 204, because
-// its topics have ended or, on an older server, are deleted. It polls until they have events.
-type exhaustedStream struct {
-	sub     *Subscription
-	polled  bool
-	revived bool
+// endedStream stands in for an event stream that the server refuses with 204. A page confirms that its topics have
+// ended, since a proxy may hide the header that says so.
+type endedStream struct {
+	sub    *Subscription
+	polled bool
 }
 
-func (*exhaustedStream) close() {}
+func (*endedStream) close() {}
 
-func (e *exhaustedStream) next(ctx context.Context) (batch, error) {
-	s := e.sub
-	if e.revived {
-		return batch{}, errReconnect
+func (e *endedStream) next(ctx context.Context) (batch, error) {
+	if e.polled {
+		return batch{}, errNotEnded
 	}
-	wait := min(s.client.options.PingInterval, longestPoll)
-	if !e.polled {
-		wait = 0
-	}
-	b, err := s.readPage(ctx, wait)
+	e.polled = true
+	b, err := e.sub.readPage(ctx, 0)
 	if errors.Is(err, errEmptyPage) {
 		return b, ErrEnded
-	} else if err != nil {
-		return b, err
 	}
-	e.polled, e.revived = true, len(b.messages) > 0
-	if s.proven && !s.deleted && !b.ended {
-		var notices []message
-		for _, topic := range s.options.Topics {
-			notices = append(notices, message{gap: &protocol.Gap{Topic: topic, Reason: protocol.GapDeleted}})
-		}
-		b.messages = append(notices, b.messages...)
-	}
-	s.deleted = !e.revived
-	return b, nil
+	return b, err
 }

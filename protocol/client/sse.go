@@ -56,7 +56,7 @@ func (s *Subscription) openSSE(ctx context.Context) (source, error) {
 		dead.Stop()
 		cancel()
 		if errors.Is(err, ErrEnded) {
-			return &exhaustedStream{sub: s}, nil
+			return &endedStream{sub: s}, nil
 		}
 		return nil, err
 	}

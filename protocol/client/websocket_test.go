@@ -108,7 +108,7 @@ func TestAWebSocketComesBackWithItsCursor(t *testing.T) {
 func TestAWebSocketsGapIsGivenOnceBeforeLaterEvents(t *testing.T) {
 	s := subscribe(t, newClient(t, fakeSocket(t, func(k talk) {
 		k.hear()
-		k.say(`{"id":1,"subscribed":{"cursor":"c4","recovering":true,"recovered":false,"gaps":[{"topic":"a","from":5,"to":6}]}}`, // as older servers say it, too
+		k.say(`{"id":1,"subscribed":{"cursor":"c4","recovering":true,"recovered":false}}`,
 			`{"gap":{"topic":"a","from":5,"to":6},"cursor":"c6"}`, event(7))
 		_, _ = io.Copy(io.Discard, k.conn)
 	})), SubscribeOptions{After: "c0", Transport: WebSocket})

@@ -173,7 +173,7 @@ export class SharedStream extends Unproxied {
     if (reader.size > MAX_BACKLOG) this.leave(reader); // it resumes from its cursor when it has caught up
   }
 
-  /** Older nodes and some proxies refuse such requests; the subscriptions then connect separately. @param {any} err */
+  /** Some proxies refuse such requests; the subscriptions then connect separately. @param {any} err */
   fail(err) {
     const refused = [400, 414, 431].includes(err.status) || err.fromProxy && !err.temporary && !this.client.hasShared;
     if (refused) this.client.unsharedUntil = Date.now() + UNSHARED_MS;

@@ -54,7 +54,7 @@ export async function readStream(sub) {
   try {
     const r = await client.open("/v1/events?" + sub.query({ envelope: 1 }), { signal, headers: { Accept: "text/event-stream" } }, limit);
     sub.token = client.token;
-    if (r.status === 204) return r.headers.get("Pushd-Ended") ? sub.finish() : await awaitRecreation(sub);
+    if (r.status === 204 && r.headers.get("Pushd-Ended")) return sub.finish(); // without the header, the poll after the failure finds the end
     if (!r.headers.get("Content-Type")?.startsWith("text/event-stream")) throw new Error("the response is not an event stream");
     for await (const block of blocks(chunks(r, limit, () => (sub.works ? pingMs + timeoutMs : timeoutMs)))) {
       if (!sub.works && block.event !== "pushd.error") sub.opened();
@@ -66,20 +66,6 @@ export async function readStream(sub) {
   } finally {
     limit.end();
   }
-}
-
-/** Older nodes refuse a stream of deleted topics. Long polls stand in until there are events again. @param {Subscription} sub */
-async function awaitRecreation(sub) {
-  if (!sub.client.subscriptions.has(sub)) return sub.close(); // a probe
-  const unreported = sub.proven && !sub.deleted;
-  let page = await readPage(sub);
-  if (sub.closed) return; // ended; a proxy may hide the header
-  sub.deleted = true;
-  sub.opened();
-  if (unreported) for (const topic of sub.topics) await sub.missed({ topic, epoch: 0, from: 0, to: 0, reason: "deleted" });
-  while (!page.events.length) page = await readPage(sub, sub.waitMs);
-  sub.deleted = false;
-  sub.restart();
 }
 
 /** Handles one block of a stream; false at the end. @param {Subscription} sub @param {Block} block */

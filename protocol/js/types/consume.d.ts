@@ -29,8 +29,6 @@ export declare class ConsumerWorker {
     /** Why a result could not be stored while stopping. @type {any} */
     unsettled: any;
     settleFailures: number;
-    /** When each node has last rejected the fields that 0.6 added. @type {Map<string, number>} */
-    oldNodes: Map<string, number>;
     /** @param {Client} client @param {Tokens} tokens @param {unknown[]} args those of client.consume */
     constructor(client: Client, tokens: Tokens, args: unknown[]);
     /** Works until stop aborts, the client closes or an error is permanent, and then waits for the running handlers. @param {AbortController} stop */
@@ -66,11 +64,6 @@ export declare class ConsumerWorker {
     drain(kind: string, action: string, options: object): Promise<void>;
     /** The time limit grows each time that all nodes have failed. @param {number} failures */
     timeoutMs(failures: number): number;
-    /**
-     * Sends a request, without the fields error and worker if the node rejects them.
-     * @param {string} action @param {Record<string, unknown>} body @param {number} timeoutMs @param {AbortSignal} [signal]
-     */
-    post(action: string, body: Record<string, unknown>, timeoutMs: number, signal?: AbortSignal): Promise<any>;
     /** One attempt, and another if a new token may help. @param {string} action @param {object} body @param {number} timeoutMs @param {AbortSignal} [signal] */
     send(action: string, body: object, timeoutMs: number, signal?: AbortSignal): Promise<any>;
     /** @param {any} err @param {LeasedEvent} [event] */

@@ -30,7 +30,7 @@ export declare const SCHEDULE: Record<string, Kind>;
 export declare function schedulable(read: Kind): Kind;
 /**
  * The fields of a request for checked options, or undefined for an ordinary publish. A delay of 0 alone is one, because
- * applications pass it without the permission sched, and to older nodes.
+ * applications pass it without the permission sched.
  * @param {ScheduleOptions} options @returns {object | undefined}
  */
 export declare function scheduleFields({ delay, publishAt, scheduleKey }: ScheduleOptions): object | undefined;

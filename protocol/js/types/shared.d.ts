@@ -64,7 +64,7 @@ export declare class SharedStream extends Unproxied {
     notice(x: Exchange, p: any): void;
     /** @param {Reader} reader @param {any} p */
     deliver(reader: Reader, p: any, size?: number): void;
-    /** Older nodes and some proxies refuse such requests; the subscriptions then connect separately. @param {any} err */
+    /** Some proxies refuse such requests; the subscriptions then connect separately. @param {any} err */
     fail(err: any): void;
     /** @param {any} [last] the last message for each reader */
     end(last?: any): void;

@@ -37,7 +37,7 @@ export declare class Socket extends Unproxied {
     timer: any;
     refreshTimer: number | undefined;
     nextToken: string | undefined;
-    /** @type {{max_message_bytes: number, max_commands_per_second: number} | undefined} older nodes send none */
+    /** @type {{max_message_bytes: number, max_commands_per_second: number} | undefined} the first message */
     hello: {
         max_message_bytes: number;
         max_commands_per_second: number;
@@ -47,18 +47,12 @@ export declare class Socket extends Unproxied {
     /** @type {Set<(reply: any) => void>} those of replies that belong to publishes */
     publishes: Set<(reply: any) => void>;
     refreshing: number;
-    overlapped: boolean;
     expecting: boolean;
     /** @param {Client} client */
     constructor(client: Client);
     open(): Promise<void>;
     /** A subscription that has not failed also takes a socket to another node than the client's. @param {Subscription} sub */
-    takes(sub: Subscription): boolean | {
-        max_message_bytes: number;
-        max_commands_per_second: number;
-    } | undefined;
-    /** @param {Subscription} sub */
-    overlaps(sub: Subscription): boolean;
+    takes(sub: Subscription): boolean | undefined;
     /** Whether publishing here has the result of a request: as the same user, and within the limits that close a socket. @param {Publication} event */
     carries(event: Publication): "" | boolean | undefined;
     /** A late reply fails only this publish: its partition may lack a leader. @param {Publication} event @returns {Promise<Published>} */
@@ -80,7 +74,7 @@ export declare class Socket extends Unproxied {
     /** @param {number} ms @param {() => void} then */
     after(ms: number, then: () => void): void;
     /** @param {string} text */
-    receive(text: string): void;
+    receive(text: string): undefined;
     /** A node may warn of a short-lived token immediately, so a replacement is used for half of its lifetime. @param {number} leftMs */
     expiring(leftMs: number): void;
     /** Replaces a token that expires soon. */
