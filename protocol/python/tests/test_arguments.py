@@ -73,6 +73,7 @@ TABLE = {
     "subscribe": {
         "topics": ("a", [*NOT_TOPICS, [], ["a", None], [["a"]], {"a": "cursor"}, "a.**.b"]),
         "after": (..., ["", 0, 41, True, -1.5, NAIVE, b"cursor", timedelta(minutes=10)]),
+        "types": (..., [5, b"a", ["a", None], {"a": "b"}]),
         "on_gap": (..., ["error", *NOT_FUNCTIONS, lambda: None]),
     },
     "consume": {
