@@ -28,9 +28,6 @@ func (s *Server) serveAuthorized(w *tracker, r *http.Request, route *api.Route, 
 	if route.Public {
 		return s.servePublic(w, r, h)
 	}
-	if err := s.checkLocal(r, limits.ClientOf(r.Context())); err != nil {
-		return err
-	}
 	var body *guardedBody
 	for {
 		authorized, err := s.identifier.Authorize(r, route)

@@ -26,6 +26,8 @@ func (s *site) wantLocalOnly(cursor string, headers ...string) {
 		s.get(eventsOfA, slices.Concat(headers, []string{"Accept", "text/event-stream"})...),
 		s.do(http.MethodPost, "/v1/events", `[{"topic":"a","data":1}]`, headers...),
 		s.do(http.MethodDelete, "/v1/topics/a", "", headers...),
+		s.do(http.MethodOptions, eventsOfA, "", headers...),
+		s.do(http.MethodPut, eventsOfA, "", headers...),
 	)
 	for _, a := range answers {
 		if a.wantProblem(protocol.OriginNotAllowed); !strings.Contains(a.Body, "--auth-keys-file, or pass --insecure-no-auth") {
