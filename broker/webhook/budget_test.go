@@ -145,6 +145,60 @@ func TestAQuietWebhookPassesMoreBadEventsThanItsShare(t *testing.T) {
 	})
 }
 
+// rejectBad serves an endpoint that rejects some events with 400.
+func (c *cluster) rejectBad() (id string) {
+	c.network.serve("a.example", func(q request) (int, http.Header, error) {
+		if q.body == "bad" {
+			return http.StatusBadRequest, nil, nil
+		}
+		return http.StatusOK, nil, nil
+	})
+	return c.create(protocol.WebhookSpec{Topics: []string{"a.*"}}).ID
+}
+
+func (c *cluster) publishToNewTopics(prefix, data string, topics int) {
+	for i := range topics {
+		c.publish(fmt.Sprint(prefix, i), data)
+	}
+}
+
+func TestAWebhookPassesItsRejectedEventsBesideFailingOnes(t *testing.T) {
+	const bad = 200
+	for name, test := range map[string]struct {
+		others          int
+		isNew, failover bool
+	}{
+		"500":                {others: http.StatusInternalServerError},
+		"a new webhook":      {others: http.StatusInternalServerError, isNew: true},
+		"a new leader":       {others: http.StatusInternalServerError, failover: true},
+		"401 for everything": {others: http.StatusUnauthorized},
+	} {
+		testCluster(t, 1, trusting, func(t *testing.T, c *cluster) {
+			budget := c.engine.Probe().SetMemoryLimit(4 << 20)
+			id := c.rejectBad()
+			if !test.isNew {
+				c.publish("a.first", "good")
+			}
+			c.network.serve("failing.example", always(test.others))
+			for i := range 30 {
+				c.create(protocol.WebhookSpec{URL: fmt.Sprint("https://failing.example/", i), Topics: []string{"jobs.*"}})
+			}
+			c.publishToNewTopics("jobs.", "job", 150)
+			time.Sleep(10 * time.Second)
+			c.publishToNewTopics("a.bad", "bad", bad)
+			time.Sleep(5 * time.Minute) // between two retries
+			if test.failover {
+				c.restartWithin(4 << 20)
+			}
+			c.publishToNewTopics("a.good", "good", 10)
+			time.Sleep(5 * time.Second)
+			if lag, open := c.get(id).Lag.Events, c.engine.Stats().Pending; lag != bad || open > budget || !c.warnsOfMemory() {
+				t.Errorf("%s: got a lag of %d and %d open events; want %d, at most %d, and a warning", name, lag, open, bad, budget)
+			}
+		})
+	}
+}
+
 // restartWithin starts the next leader with a memory limit, and returns its budget.
 func (c *cluster) restartWithin(memoryLimit int64) (budget int) {
 	c.restartLeader(trusting)

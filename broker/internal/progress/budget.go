@@ -2,14 +2,29 @@ package progress
 
 import "math"
 
-// Parts of a [Budget], in quarters.
+// Standing is what is known of a reader's recipient. It decides how much of a [Budget] may be used up before the reader is
+// held to its share, so readers of one standing cannot take all the room of a better one.
+type Standing int
+
+// The standings, from the worst.
 const (
-	freeQuarters    = 1 // any reader may open events while fewer are open in all,
-	workingQuarters = 3 // and a working one while fewer than these are
-	sharedQuarters  = 1 // are divided among the readers, each of which can always use its share
+	Failing  Standing = iota // or unknown
+	Unproven                 // a webhook's endpoint blames the events, and is not known to have accepted one
+	Proven                   // it has accepted one, and has since failed only in ways that left its circuit breaker closed
+	Working                  // it has accepted one lately, or a consumer's workers ask for events
 )
 
-const _ = uint(4 - workingQuarters - sharedQuarters)
+// Parts of a [Budget], in twelfths.
+const (
+	freeParts    = 3 // any reader may open events while fewer are open in all,
+	workingParts = 9 // and a working one while fewer than these are; each lower standing above Failing has one less
+	sharedParts  = 3 // are divided among the readers, each of which can always use its share
+)
+
+const (
+	_ = uint(12 - workingParts - sharedParts)
+	_ = uint(workingParts - int(Working-Unproven) - freeParts - sharedParts - 1) // failing readers leave room for all others
+)
 
 // minShare is what a reader may keep open however many others there are.
 const minShare = 16
@@ -25,12 +40,12 @@ type Budget struct {
 }
 
 // Scarce reports whether the budget limits any reader. b may be nil.
-func (b *Budget) Scarce() bool { return b != nil && b.Limit > 0 && b.open >= b.quarters(freeQuarters) }
+func (b *Budget) Scarce() bool { return b != nil && b.Limit > 0 && b.open >= b.parts(freeParts) }
 
 // Busy returns the number of readers that have open events.
 func (b *Budget) Busy() int { return b.busy }
 
-func (b *Budget) quarters(n int) int { return b.Limit / 4 * n }
+func (b *Budget) parts(n int) int { return b.Limit / 12 * n }
 
 // share returns what each reader may keep open. Those that came early have larger shares than later ones, so the sum can
 // reach the limit. Then the idle readers count too, since they may come next.
@@ -39,7 +54,7 @@ func (b *Budget) share() int {
 	if b.open >= b.Limit {
 		sharers = b.readers
 	}
-	return max(b.quarters(sharedQuarters)/max(sharers, 1), minShare)
+	return max(b.parts(sharedParts)/max(sharers, 1), minShare)
 }
 
 // count notes that the number of a reader's open events has changed. b may be nil.
@@ -72,13 +87,13 @@ func (r *Reader) Allowance() int {
 		return math.MaxInt32
 	}
 	s, most := r.Owner.Settings(), b.share()
-	if !s.Working {
+	if s.Standing == Failing {
 		return most
 	}
-	if !r.Leasing { // a webhook's read-ahead takes far less than its connections
+	if s.Standing == Working && !r.Leasing { // a webhook's read-ahead takes far less than its connections
 		most = max(most, s.ReadAhead)
 	}
-	return max(most, len(r.Open)+b.quarters(workingQuarters)-b.open)
+	return max(most, len(r.Open)+b.parts(workingParts-int(Working-s.Standing))-b.open)
 }
 
 // maySearch reports whether the reader may open events beyond its read-ahead, in search of one that its endpoint accepts.
@@ -87,3 +102,6 @@ func (r *Reader) maySearch() bool { return !r.budget.Scarce() || len(r.Open) < r
 
 // HeldBack reports whether the reader is behind the log and the budget lets it open no more events.
 func (r *Reader) HeldBack() bool { return !r.Tail && len(r.Open) >= r.Allowance() }
+
+// Cramped reports whether the budget keeps the reader from opening more events of the topics that it has.
+func (r *Reader) Cramped() bool { return len(r.Open) >= r.Allowance()/4*3 }

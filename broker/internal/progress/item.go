@@ -15,6 +15,7 @@ type Item struct {
 	// The rest is not replicated.
 	Seen    uint64 // offset of the topic's event before this one; 0: unknown
 	Suspect bool   // a failure of it has not counted against the endpoint
+	Early   bool   // its next attempt is ahead of its backoff, and does not count
 
 	Leased  bool            // a worker has it
 	Sending bool            // it is being sent, read or dead-lettered
