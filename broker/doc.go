@@ -27,6 +27,7 @@
 //
 //	internal/subscriber   subscriptions and cursors
 //	internal/replica      one partition on this node
+//	internal/copies       dead letters and Web Push retries, by their originals
 //
 //	catalog   the data that all nodes share     topics    a partition's table of topics
 //	command   the entries of a partition's log  dedupe    events that are published again

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pushd/pushd/broker/internal/pulls"
@@ -77,9 +78,8 @@ func TestListsCountsAndRedeliveriesSkipAnErasedDeadLetter(t *testing.T) {
 		}
 		w.publishMany("a", 2)
 		w.wantSettled("", pulls.OpDead, 0, w.wantPull("a/1#1", "a/2#1")...)
-		w.erase("a", 1, 2)
 		wantListed(2, 1, 2)
-		w.erase(topic, 1)
+		w.erase("a", 1)
 		wantListed(1, 2)
 
 		w.redeliverJobs()
@@ -91,5 +91,45 @@ func TestListsCountsAndRedeliveriesSkipAnErasedDeadLetter(t *testing.T) {
 		wantListed(0)
 		w.redeliverJobs()
 		w.wantPull()
+	})
+}
+
+func TestAnErasureReachesTheLetterOfADeadLetterThatHasExpired(t *testing.T) {
+	testCluster(t, 2, trusting, func(t *testing.T, c *cluster) {
+		c.network.serve("a.example", abortOnly("secret", "kept"))
+		first := c.create(protocol.WebhookSpec{Topics: []string{"a"}}).ID
+		second := c.create(protocol.WebhookSpec{Topics: []string{deadTopic + first}}).ID
+		c.setPolicy(protocol.Policy{Pattern: deadTopic + first, MaxAge: "1m"})
+		c.publish("a", "secret")
+		c.publish("a", "kept")
+		time.Sleep(time.Second)
+		c.redeliverFor(time.Second, second, "") // both fail again
+		time.Sleep(5 * time.Minute)
+		c.erase("a", 1)
+		var got []string
+		for _, letter := range c.read(deadTopic + second) {
+			got = append(got, string(letter.Data))
+		}
+		slices.Sort(got)
+		wantStrings(t, "dead letters", got, []string{"kept", "kept", "{}", "{}"})
+	})
+}
+
+func TestARedeliverySkipsADeadLetterThatTheRemovalHasMissed(t *testing.T) {
+	testWorkers(t, 2, protocol.ConsumerSpec{Topics: []string{"a"}}, func(t *testing.T, w *workers) {
+		w.publishMany("a", 2)
+		w.wantSettled("", pulls.OpDead, 0, w.wantPull("a/1#1", "a/2#1")...)
+		late := w.read(protocol.ConsumerDeadPrefix + "jobs")[0].Event
+		late.ID = "late"
+		w.erase("a", 1)
+		_, err := w.broker.Publish(ctx, &protocol.Publish{Event: late})
+		if err == nil {
+			_, err = w.edge.Redeliver(ctx, "jobs", "")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		w.wantPull("a/2#1")
 	})
 }

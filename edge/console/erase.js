@@ -13,7 +13,7 @@ export function eraseButton(event, onErased) {
   return h("p.actions", {}, button("Erase…", async () => {
     const erased = await ask({
       title: `Erase event ${offset} of ${topic}?`, danger: true, action: "Erase event", run: () => withToken(() => client.erase(event)),
-      text: "Its payload, type, headers and sender will be erased permanently. Subscribers that already have it are not told, and copies in dead letters and backups remain.",
+      text: "Its payload, type, headers and sender will be erased permanently, also from its dead letters. Subscribers that already have it are not told, and backups keep it.",
     });
     if (!erased) return;
     notify(`Erased event ${offset} of ${topic}.`);

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/broker/internal/copies"
 	"github.com/pushd/pushd/broker/internal/registration"
 	"github.com/pushd/pushd/broker/internal/sender"
 	"github.com/pushd/pushd/protocol"
@@ -43,6 +44,7 @@ func (b *deadLetters) letterOf(stored *broker.Record, previous uint64) protocol.
 		{Name: deadPrefix + "topic", Value: e.Topic},
 	}
 	list = append(list, viaHeaders(failed)...)
+	list = append(list, copies.RootHeaders(&stored.Event, copies.Ref{Topic: e.Topic, Epoch: e.Epoch, Offset: e.Offset})...)
 	e.Topic, e.ID = registration.DeadTopic(b.to.hook), b.reader.messageID(stored)
 	if previous != 0 {
 		e.ID += "." + b.series

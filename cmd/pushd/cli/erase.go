@@ -19,7 +19,7 @@ func eraseCommand() *cli.Command {
 	return &cli.Command{
 		Name: "erase", Usage: "erase the content of stored events permanently", ArgsUsage: "TOPIC OFFSET…",
 		Description: "Replaces up to 1000 events by placeholders of type pushd.erased: all of them, or none. It needs the permission erase, or admin on $topics.\n" +
-			"A dead letter is a copy: erase it in '$consumer.dead.NAME' or '$webhook.dead.ID'. 'dead-letters -o ndjson' prints its topic and offset.",
+			"Their dead letters and Web Push retries are erased too.",
 		Flags: append(clientFlags(), &cli.Uint64Flag{
 			Name: "epoch", Usage: "fail unless the topic has epoch `N`; required without hist on the topic or admin on $topics", DefaultText: "the current one",
 		}),

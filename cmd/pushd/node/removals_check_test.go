@@ -116,7 +116,7 @@ func (m *removalModel) wantFilesErased() {
 			content, _ := os.ReadFile(path) // a file that is gone has none
 			text := string(content)
 			for _, e := range m.tracked {
-				if e.mustLeaveDisks() && !strings.Contains(path, "quarantine") && strings.Contains(text, e.marker()) {
+				if e.isRemoved() && !strings.Contains(path, "quarantine") && strings.Contains(text, e.marker()) {
 					return fmt.Errorf("a file has the removed event %s: %s", e.marker(), path)
 				}
 			}

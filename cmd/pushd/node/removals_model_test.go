@@ -22,12 +22,10 @@ type trackedEvent struct {
 	serial                    int
 	sent, stored              time.Time
 	erased, deleted, replaced bool
-	retried                   bool // by Web Push
 	reserved                  bool // for [removalWaits], so that no random change erases it
 }
 
-// mustLeaveDisks has the guide's exception: a deletion does not erase the retries of Web Push.
-func (e *trackedEvent) mustLeaveDisks() bool { return e.erased || e.deleted && !e.retried }
+func (e *trackedEvent) isRemoved() bool { return e.erased || e.deleted }
 
 func (e *trackedEvent) event() protocol.Event {
 	return protocol.Event{Topic: e.topic, ID: e.id(), Type: e.marker(), Data: []byte(e.marker()), Headers: []protocol.Header{{Name: "note", Value: e.marker()}}}
@@ -50,7 +48,7 @@ func (e *trackedEvent) fate(began time.Time) (must, may bool) {
 
 // removalModel changes events one at a time, each until the change is acknowledged. Topics below chat keep their events,
 // those below meter the latest one, and those below brief the recent ones. After its bound, no read, delivery, backup or
-// file may have what was erased or deleted. Everything else must be exact on every node.
+// file may have what was erased or deleted, not even as a dead letter or a retry. Everything else must be exact on every node.
 type removalModel struct {
 	*archive
 	choice      *rand.Rand // of the changes, which run beside faults

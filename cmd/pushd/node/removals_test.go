@@ -26,7 +26,7 @@ const (
 
 // TestRemovalsSurviveWhatHappens plays random histories on three nodes and an edge node. Events are erased, deleted,
 // replaced and expire, beside outages, damage, transfers, splits, restarts and a backup, and while they await a
-// retry. [removalModel] says what must hold. PUSHD_SEED is the first seed, and PUSHD_REMOVAL_SEEDS their number.
+// retry or have dead letters. [removalModel] says what must hold. PUSHD_SEED is the first seed, and PUSHD_REMOVAL_SEEDS their number.
 func TestRemovalsSurviveWhatHappens(t *testing.T) {
 	processors := runtime.GOMAXPROCS(1) // virtual time advances faster without idle threads
 	defer runtime.GOMAXPROCS(processors)
@@ -69,9 +69,10 @@ func (h removalHistory) play(endpoints *removalEndpoints) {
 	defer h.addEdge()()
 	defer h.addRecipients()()
 	waits := newRemovalWaits(h.removalModel, endpoints)
+	letters := newRemovalLetters(h.removalModel)
 	h.disks[crampedNode].size.Store(roomForOneCopy)
 	h.change()
-	backupAt := h.chance.IntN(removalSteps)
+	backupAt, orphanAt := h.chance.IntN(removalSteps), 1+h.chance.IntN(removalSteps)
 	for step := range removalSteps {
 		endWaits := waits.begin(step)
 		oneOf(h.chance, h.strike, h.strike, h.strike, h.stayAway, h.split, h.damageABlank)()
@@ -82,6 +83,10 @@ func (h removalHistory) play(endpoints *removalEndpoints) {
 		}
 		time.Sleep(time.Until(h.lastErasure.Add(edgeForgets)))
 		h.wantReads(edgeNode)
+		letters.wantExact(h.chance.IntN(len(h.machines)))
+		if step == orphanAt {
+			letters.deleteFirstWebhook()
+		}
 		if step == backupAt {
 			h.wantBackup(h.chance.IntN(len(h.machines)))
 		}
@@ -97,6 +102,7 @@ func (h removalHistory) play(endpoints *removalEndpoints) {
 	h.awaitWhole()
 	for node := range h.machines {
 		h.wantReads(node)
+		letters.wantExact(node)
 	}
 }
 

@@ -22,8 +22,8 @@ const (
 	pushRetryAfter = 90 * time.Second
 )
 
-// removalEndpoints are a push service that is always unavailable, a webhook that rejects some events, and a slow one
-// that rejects all.
+// removalEndpoints are a push service that is always unavailable, a webhook that rejects some events, a slow one that
+// rejects all, and one that has all dead-lettered.
 type removalEndpoints struct {
 	mu       sync.Mutex // guards what follows
 	rejected map[string]bool
@@ -53,6 +53,9 @@ func (t endpointsTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		t.count(filepath.Base(r.URL.Path))
 		response.StatusCode = http.StatusServiceUnavailable
 		response.Header.Set("Retry-After", fmt.Sprint(pushRetryAfter.Seconds()))
+	case "dead.test":
+		response.StatusCode = http.StatusBadRequest
+		response.Header.Set("Webhook-Delivery", "abort-message")
 	case "slow.test":
 		t.count(string(body))
 		time.Sleep(slowRequest)
@@ -119,7 +122,6 @@ func (w *removalWaits) begin(step int) (end func()) {
 	_, err := w.api.RegisterDevice(w.Context(), device, subscription)
 	w.wrong(err)
 	notice := w.publish(device)
-	notice.retried = true
 	w.endpoints.reject((&trackedEvent{serial: len(w.tracked)}).marker())
 	failed := w.publish(fmt.Sprint("job.", step))
 	next := w.publish(failed.topic)
@@ -195,7 +197,7 @@ func (w *removalWaits) wantNoCopies() {
 	}
 	seen, _ := w.read(w.api, "earliest", "$webpush.**", "$webhook.**", "$consumer.**")
 	for at, text := range seen {
-		isCopy := func(e *trackedEvent) bool { return e.mustLeaveDisks() && strings.Contains(text, e.marker()) }
+		isCopy := func(e *trackedEvent) bool { return e.isRemoved() && strings.Contains(text, e.marker()) }
 		if slices.ContainsFunc(w.tracked, isCopy) {
 			w.wrong(fmt.Errorf("a system topic has the removed event %s at %v", text, at))
 		}

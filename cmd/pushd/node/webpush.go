@@ -38,7 +38,6 @@ func (c *Config) webPush() (o webpush.Options, err error) {
 
 // openWebPush starts the workers of Web Push, if the node has a key.
 func (n *Node) openWebPush() error {
-	n.pushCopies = webpush.FollowCopies(n.broker, n.catalog)
 	o, err := n.cfg.webPush()
 	if err != nil || o.Key == nil {
 		return err
@@ -52,15 +51,6 @@ func (n *Node) openWebPush() error {
 	}
 	n.push = webpush.Start(o)
 	return nil
-}
-
-// EraseEvents erases events, and then their copies in the retries of Web Push.
-func (b clientBroker) EraseEvents(ctx context.Context, topic string, epoch uint64, offsets []uint64) error {
-	err := b.Broker.EraseEvents(ctx, topic, epoch, offsets)
-	if err != nil {
-		return err
-	}
-	return b.n.pushCopies.Erase(ctx, topic, epoch, offsets)
 }
 
 // drainWebPush hands this node's leases to the other nodes.

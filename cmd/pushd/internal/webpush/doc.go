@@ -6,7 +6,7 @@
 //   - The consumer webpush selects the events. One is acknowledged once each of its devices has had a response that
 //     needs no retry, or has an event in $webpush.retry.SERVICE.SHARD.
 //   - The consumer webpush-retry delivers those events, each to one device.
-//   - Those events are copies. [Copies] erases them with their original, and none is sent after its original's deletion.
+//   - Those events are copies. The broker erases them when their original is erased or deleted.
 //
 // Only the statuses 404 and 410 remove a device. An endpoint is a credential: it appears in no error, log line, metric
 // or event other than the list of devices. DESIGN.md gives the reasons.

@@ -33,6 +33,7 @@ const (
 	pullWait       = 20 * time.Second
 	idlePause      = 200 * time.Millisecond // between looks for a consumer, and after a pull that failed
 	drainGrace     = 2 * time.Second        // for which a stopping node lets its requests finish
+	otherPatience  = 500 * time.Millisecond // for an original's partition, on which storing a retry must not depend
 )
 
 // Retries.
@@ -42,15 +43,6 @@ const (
 	retryShards   = 16        // topics per push service
 	retryEvents   = 1_000_000 // per topic
 	retryBytes    = 256 << 20 // per topic; together, a million of the largest messages
-)
-
-// The index of retries.
-const (
-	indexPeriod   = 5 * time.Second        // between looks for new retries
-	indexChunk    = 10_000                 // retries that are read in one turn
-	indexRetry    = 10 * time.Millisecond  // after a replica has not responded
-	candidateSpan = 256                    // offsets within which possible copies are read together
-	otherPatience = 500 * time.Millisecond // for partitions on which the caller must not depend
 )
 
 // Push services.

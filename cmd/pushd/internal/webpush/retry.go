@@ -17,6 +17,7 @@ import (
 )
 
 // The headers of an event in a retry topic, besides push-ttl and push-urgency. Later releases must read them.
+// The broker finds the retries of a removed event by its topic, epoch and offset.
 const (
 	headerDevice    = "push-device"
 	headerTopic     = "push-topic"
@@ -134,11 +135,11 @@ func (s *Service) retry(j *job) verdict {
 	if err != nil {
 		return deadLetter(err)
 	}
-	removed, err := s.followRemoval(j, &p)
+	removal, err := s.o.Broker.RemovalOf(j.starting, p.topic, p.epoch, p.offset) // the retry may not be erased yet
 	if err != nil && !p.standsForFailure(j.event, s.o.Now()) {
 		return j.unfinished("look for an erasure or a deletion", err)
 	}
-	if removed && err == nil {
+	if removal.Erased || removal.Deleted {
 		return verdict{}
 	}
 	v := s.retryPending(j, &p)
@@ -152,16 +153,6 @@ func (s *Service) retry(j *job) verdict {
 		}
 	}
 	return v
-}
-
-// followRemoval reports whether a retry's original was erased or deleted. It erases the retry of an erased one, which
-// [Copies] misses if it is stored at the same time. A deletion erases nothing, because that would end rollback.
-func (s *Service) followRemoval(j *job, p *pending) (removed bool, err error) {
-	removal, err := s.o.Broker.RemovalOf(j.starting, p.topic, p.epoch, p.offset)
-	if removal.Erased {
-		err = s.o.Broker.EraseEvents(j.starting, j.event.Topic, j.event.Epoch, []uint64{j.event.Offset})
-	}
-	return removal.Erased || removal.Deleted, err
 }
 
 // wasRemoved reports whether a message's event is known to be erased or deleted. It precedes the storing of a copy.
