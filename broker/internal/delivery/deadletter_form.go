@@ -75,7 +75,7 @@ func deadNumber(letter *broker.Record, name string) uint64 {
 }
 
 // original returns the event to deliver for a record that the reader has read: the record itself, except in a
-// redelivery. Dead letters of older releases lack the event's epoch and time. It needs no lock.
+// redelivery. Old dead letters lack the event's epoch and time. It needs no lock.
 func (n *reader) original(stored *broker.Record) *broker.Record {
 	if n.redelivery == nil {
 		return stored
