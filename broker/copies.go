@@ -73,6 +73,9 @@ func (s *sweep) run(ctx context.Context, of []copies.Originals) error {
 
 // runIn erases the copies in one partition, a page at a time.
 func (s *sweep) runIn(ctx context.Context, id uint16, q copiesQuery) (failure error) {
+	if isAwaited := !s.deadline.IsZero(); isAwaited && s.hasNoCopies(ctx, id, q) {
+		return nil
+	}
 	for {
 		answer, err := s.ask(ctx, id, q)
 		if err != nil {

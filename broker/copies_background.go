@@ -24,7 +24,7 @@ const (
 	recheckFor   = 10 * time.Minute // the age up to which a new leader checks the originals of copies
 	prunePeriod  = time.Minute
 	maxSweepRest = time.Minute // after postponed sweeps have failed
-	sweepsAtOnce = 256         // postponed ones
+	sweepsAtOnce = 256         // removals in one question
 )
 
 // removalsPrefix begins the topics of postponed sweeps.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -84,6 +85,25 @@ func TestARemovalAtAnEdgeNodeErasesExactlyItsCopies(t *testing.T) {
 		if got := edge.Memory().Account().Firm; got != 0 {
 			t.Errorf("the edge node holds %d bytes, want none", got)
 		}
+	})
+}
+
+func TestConcurrentDeletionsEraseTheirOwnCopies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const dead, topics = "$consumer.dead.a", 2 * sweepsAtOnce
+		f := newFixture(t, 2).upgrade()
+		edge, _ := newEdge(t, f)
+		for i := range topics {
+			if e := f.publish(fmt.Sprint("job.", i), "job"); i%200 == 0 {
+				f.bury(dead, e, "job")
+			}
+		}
+		var deleting sync.WaitGroup
+		for i := 1; i < topics; i++ {
+			deleting.Go(func() { f.check(edge.DeleteTopic(t.Context(), fmt.Sprint("job.", i))) })
+		}
+		deleting.Wait()
+		f.wantCopies(dead, "job", "{}", "{}")
 	})
 }
 
