@@ -61,7 +61,7 @@ func (u *consoleUser) showsARemedy() {
 	return "";
 })`)
 	u.visits("topics")
-	u.visits("overview", "Remedy: Raise the container's memory limit or GOMEMLIMIT")
+	u.visits("", "Remedy: Raise the container's memory limit or GOMEMLIMIT")
 	u.shows(".finding code", "GOMEMLIMIT")
 }
 

@@ -123,7 +123,7 @@ func (s *mcpSite) publish(from, to int) (ids []string) {
 	for step := from; step < to; step++ {
 		for order := range mcpOrders {
 			topic := fmt.Sprint("t.acme.orders.", order)
-			stored := s.nodes[0].Store(topic, `{"status":"x"}`, "Content-Type", "application/json",
+			stored := s.nodes[0].Store(topic, `{"status":"x"}`, "Content-Type", "application/json", "Pushd-Event-Id", "1",
 				"Ce-Specversion", "1.0", "Ce-Type", "changed", "Ce-Id", "1", "Ce-Source", fmt.Sprint("/step/", step))
 			ids = append(ids, fmt.Sprintf("%s/%d/%d", topic, stored.Epoch, stored.Offset))
 		}
