@@ -85,6 +85,9 @@ func follow(ctx context.Context, c *cli.Context, cl *client.Client, p *printer) 
 	if o.Types, o.Headers, err = readFilter(c); err != nil {
 		return err
 	}
+	if len(o.Types)+len(o.Headers) == 0 {
+		o.Types = []string{"*", protocol.ErasedType} // like history, it shows all that is stored
+	}
 	if id := c.String("member"); id != "" || c.IsSet("status") {
 		status, err := wire.CheckStatus([]byte(c.String("status")))
 		if err != nil {
