@@ -1,33 +1,41 @@
 package peers
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/pushd/pushd/integration/peers/internal/crowd"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
+)
 
 // BenchmarkConnections measures what connections cost a server: memory while they
 // are idle, and CPU to connect. Memory is always that of a new process.
 func BenchmarkConnections(b *testing.B) {
-	divide(b)
-	memory, cpu := newTable("memory", "KiB of memory per idle connection"), newTable("connect", "µs of CPU per connection")
-	peers, overTLS := allPeers(b), peersOverTLS(b)
-	for round := range rounds(b) {
-		for _, p := range inTurn(round, peers) {
-			s := p.start(b)
-			idle := measureIdle(b, s, oneTopic)
-			memory.add("WebSocket, all on one topic", p.name, idle.kib)
-			cpu.add("connect a WebSocket", p.name, idle.cpu)
-			if s.where != nil {
-				cpu.add("reconnect and replay 10 missed events", p.name, measureRecovery(b, s))
+	proc.DivideCPUs(b)
+	memory, cpu := report.NewTable("memory", "KiB of memory per idle connection"), report.NewTable("connect", "µs of CPU per connection")
+	peers, overTLS := peer.All(b), peer.OverTLS(b)
+	for round := range rig.Rounds(b) {
+		for _, p := range rig.InTurn(round, peers) {
+			s := p.Start(b)
+			idle := measureIdle(b, s, crowd.OneTopic)
+			memory.Add("WebSocket, all on one topic", p.Name, idle.kib)
+			cpu.Add("connect a WebSocket", p.Name, idle.cpu)
+			if s.Where != nil {
+				cpu.Add("reconnect and replay 10 missed events", p.Name, measureRecovery(b, s))
 			}
-			s.end()
-			s = p.start(b)
-			memory.add("WebSocket, each on its own topic", p.name, measureIdle(b, s, ownTopic).kib)
-			s.end()
+			s.End()
+			s = p.Start(b)
+			memory.Add("WebSocket, each on its own topic", p.Name, measureIdle(b, s, crowd.OwnTopic).kib)
+			s.End()
 		}
-		for _, p := range inTurn(round, overTLS) {
-			cpu.add("connect over TLS 1.3", p.name, measureConnectOverTLS(b, p))
+		for _, p := range rig.InTurn(round, overTLS) {
+			cpu.Add("connect over TLS 1.3", p.Name, measureConnectOverTLS(b, p))
 		}
 	}
-	memory.write(b)
-	cpu.write(b)
+	memory.Write(b)
+	cpu.Write(b)
 }
 
 // idleCost is what each idle connection costs a server.
@@ -38,34 +46,48 @@ type idleCost struct {
 
 // measureIdle connects many readers to a server that has just started. Some
 // connect before, so that what is needed once for all is there.
-func measureIdle(b *testing.B, s *server, topicOf func(int) int) idleCost {
+func measureIdle(b *testing.B, s *crowd.Server, topicOf func(int) int) idleCost {
 	b.Helper()
 	const before = 100
-	c := newCrowd(b, s, s.publish, webSocket)
-	defer c.leave()
-	c.gather(before, topicOf, "", 0)
-	bytes, cpu := s.proportionalBytes(b), s.clock(b)
-	c.gather(manyReaders, func(i int) int { return topicOf(before + i) }, "", 0)
-	cpu = s.clock(b) - cpu
-	return idleCost{kib: float64(s.proportionalBytes(b)-bytes) / 1024 / manyReaders, cpu: microseconds(cpu, manyReaders)}
+	c := crowd.New(b, s, s.Publish, crowd.WebSocket)
+	defer c.Leave()
+	c.Gather(before, topicOf, "", 0)
+	bytes, cpu := s.ProportionalBytes(b), s.Clock(b)
+	c.Gather(crowd.ManyReaders, func(i int) int { return topicOf(before + i) }, "", 0)
+	cpu = s.Clock(b) - cpu
+	return idleCost{kib: float64(s.ProportionalBytes(b)-bytes) / 1024 / crowd.ManyReaders, cpu: rig.Microseconds(cpu, crowd.ManyReaders)}
 }
 
 // measureRecovery has many readers come back at once, each with missed events. It
 // returns the µs of the server's CPU for each reader.
-func measureRecovery(b *testing.B, s *server) float64 {
+func measureRecovery(b *testing.B, s *crowd.Server) float64 {
 	b.Helper()
 	const missed = 10
-	c := newCrowd(b, s, s.publish, webSocket)
-	defer c.leave()
-	place := c.firstPlace(keptTopic)
+	c := crowd.New(b, s, s.Publish, crowd.WebSocket)
+	defer c.Leave()
+	place := c.FirstPlace(crowd.KeptTopic)
 	topics := make([]int, missed)
 	for i := range topics {
-		topics[i] = keptTopic
+		topics[i] = crowd.KeptTopic
 	}
-	c.publishEvents(topics)
-	c.rest()
-	cpu := s.clock(b)
-	c.gather(manyReaders, func(int) int { return keptTopic }, place, 1)
-	c.until("missed events", func() bool { return c.got == manyReaders*missed })
-	return microseconds(s.clock(b)-cpu, manyReaders)
+	c.PublishEvents(topics)
+	c.Rest()
+	cpu := s.Clock(b)
+	c.Gather(crowd.ManyReaders, func(int) int { return crowd.KeptTopic }, place, 1)
+	c.Until("missed events", func() bool { return c.Got == crowd.ManyReaders*missed })
+	return rig.Microseconds(s.Clock(b)-cpu, crowd.ManyReaders)
+}
+
+// measureConnectOverTLS connects readers over TLS 1.3 to a new process of a peer, and returns its µs of CPU for each.
+func measureConnectOverTLS(b *testing.B, p peer.Peer) float64 {
+	b.Helper()
+	const n = 2000
+	s := p.Start(b)
+	defer s.End()
+	c := crowd.NewTLS(b, s)
+	defer c.Leave()
+	c.Gather(100)
+	cpu := s.Clock(b)
+	c.Gather(n)
+	return rig.Microseconds(s.Clock(b)-cpu, n)
 }

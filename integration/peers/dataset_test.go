@@ -13,6 +13,9 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 )
 
 // The data set is one node with three partitions and 2.5 GiB.
@@ -31,27 +34,27 @@ func itemTopic(i int) string { return fmt.Sprintf("item.%07d", i) }
 // open it. It stays in bin/overload for later trials and runs.
 func (t *trial) dataset() string {
 	t.Helper()
-	binary, topics := cmp.Or(baselineBinary, pushdBinary), t.scaled(datasetTopics)
-	dir := filepath.Join("..", "..", "bin", "overload", fmt.Sprint(versionOf(t.B, binary), "-", topics))
+	binary, topics := cmp.Or(rig.BaselineBinary, rig.PushdBinary), t.scaled(datasetTopics)
+	dir := filepath.Join("..", "..", "bin", "overload", fmt.Sprint(rig.VersionOf(t.B, binary), "-", topics))
 	if info, err := os.Stat(filepath.Join(dir, "complete")); err == nil && time.Since(info.ModTime()) < datasetKeep {
 		return dir
 	}
-	must(t.B, os.RemoveAll(dir))
-	node := startAgent(t.B, binary, agentOptions{name: datasetNode, dataDir: filepath.Join(dir, "data")})
+	rig.Must(t.B, os.RemoveAll(dir))
+	node := peer.StartAgent(t.B, binary, peer.AgentOptions{Name: datasetNode, DataDir: filepath.Join(dir, "data")})
 	for range datasetRounds {
-		inParallel(t.B, (topics+datasetBatch-1)/datasetBatch, 4, func(batch int) error {
+		rig.InParallel(t.B, (topics+datasetBatch-1)/datasetBatch, 4, func(batch int) error {
 			return postItems(node, batch*datasetBatch, min((batch+1)*datasetBatch, topics))
 		})
 	}
 	time.Sleep(2 * time.Second) // for the last snapshots and indexes
-	node.end()
+	node.End()
 	syscall.Sync()
-	must(t.B, os.WriteFile(filepath.Join(dir, "complete"), nil, 0o600))
+	rig.Must(t.B, os.WriteFile(filepath.Join(dir, "complete"), nil, 0o600))
 	return dir
 }
 
 // postItems publishes an event without an id to each of some topics.
-func postItems(node *agent, from, to int) error {
+func postItems(node *peer.Agent, from, to int) error {
 	var body []byte
 	data := strings.Repeat("x", datasetPayload-2)
 	for i := from; i < to; i++ {
@@ -61,8 +64,8 @@ func postItems(node *agent, from, to int) error {
 }
 
 // postBatch publishes lines of JSON, and fails unless every event is stored.
-func postBatch(c *http.Client, node *agent, body []byte) error {
-	resp, err := c.Post("http://"+node.addr+"/v1/events", "application/x-ndjson", bytes.NewReader(body))
+func postBatch(c *http.Client, node *peer.Agent, body []byte) error {
+	resp, err := c.Post("http://"+node.Addr+"/v1/events", "application/x-ndjson", bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -76,10 +79,10 @@ func postBatch(c *http.Client, node *agent, body []byte) error {
 
 // startOnDataset runs a node on a copy of the data set. Segments and indexes are linked if possible, since a node
 // copies a shared file before it changes it.
-func (t *trial) startOnDataset(flags ...string) *agent {
+func (t *trial) startOnDataset(flags ...string) *peer.Agent {
 	t.Helper()
 	from, to := filepath.Join(t.dataset(), "data"), filepath.Join(t.TempDir(), "data")
-	must(t.B, fs.WalkDir(os.DirFS(from), ".", func(name string, entry fs.DirEntry, err error) error {
+	rig.Must(t.B, fs.WalkDir(os.DirFS(from), ".", func(name string, entry fs.DirEntry, err error) error {
 		source, target := filepath.Join(from, name), filepath.Join(to, name)
 		switch {
 		case err != nil:
@@ -92,7 +95,7 @@ func (t *trial) startOnDataset(flags ...string) *agent {
 		b, err := os.ReadFile(source)
 		return errors.Join(err, os.WriteFile(target, b, 0o600))
 	}))
-	node := t.start(agentOptions{name: datasetNode, dataDir: to, flags: flags})
+	node := t.start(peer.AgentOptions{Name: datasetNode, DataDir: to, Flags: flags})
 	syscall.Sync()
 	return node
 }

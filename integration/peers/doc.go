@@ -33,6 +33,16 @@
 // dependencies. Rounds alternate (A B C A B C …): whatever changes on the machine
 // meanwhile meets all alike. There are 3, or as many as PUSHD_ROUNDS says.
 //
+// This package has the benchmarks, and the loads that belong to one subject. What they share is below internal:
+//
+//	peer     single servers: pushd, centrifuge, NATS, JetStream and Nchan
+//	cluster  clusters of pushd and of JetStream
+//	crowd    the load generator
+//	report   the tables, and the pages that hold them
+//	proc     processes, with their CPU and memory
+//	disks    slow and metered disks
+//	rig      settings, builds and statistics
+//
 // # One server and its clients
 //
 // Deliver, Steady, Requests and Connections compare pushd with centrifuge as a library,

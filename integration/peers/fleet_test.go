@@ -14,6 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/peers/internal/cluster"
+	"github.com/pushd/pushd/integration/peers/internal/crowd"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol/client"
 )
 
@@ -36,10 +42,10 @@ type fleet struct {
 	b       *testing.B
 	sockets int
 	secret  []byte // signs the tokens
-	storage *pushdTrio
-	edges   system
+	storage *cluster.PushdTrio
+	edges   cluster.System
 	addrs   []string // of the edges
-	clients []*process
+	clients []*proc.Process
 	random  *rand.Rand
 	table   strings.Builder
 }
@@ -48,20 +54,20 @@ type fleet struct {
 // It fails if an event is lost, repeated or out of order, or if a client of another edge is disconnected.
 func BenchmarkFleet(b *testing.B) {
 	f := startFleet(b)
-	empty, emptyStorage, kernel, began := f.edges.memory(b), f.storage.memory(b), slabBytes(b), time.Now()
+	empty, emptyStorage, kernel, began := f.edges.Memory(b), f.storage.Memory(b), proc.SlabBytes(b), time.Now()
 	f.startClients()
 	refused := f.await("subscriptions", func(t tally) bool { return t.Subscribed == f.sockets }).Refused
 	fmt.Println()
-	f.printf("| %s WebSockets, %d edge nodes | Result |\n|---|---|\n", thousands(f.sockets), len(f.addrs))
-	f.printf("| connect and subscribe | %.0f s; %s failed attempts |\n", time.Since(began).Seconds(), thousands(refused))
+	f.printf("| %s WebSockets, %d edge nodes | Result |\n|---|---|\n", report.Thousands(f.sockets), len(f.addrs))
+	f.printf("| connect and subscribe | %.0f s; %s failed attempts |\n", time.Since(began).Seconds(), report.Thousands(refused))
 	f.measureDelivery()
-	f.printMemory("edge nodes", f.edges.memory(b), empty)
-	f.printMemory("storage nodes", f.storage.memory(b), emptyStorage)
-	f.printf("| kernel memory per socket, at each end | %.1f KiB |\n", float64(slabBytes(b)-kernel)/1024/float64(2*f.sockets))
+	f.printMemory("edge nodes", f.edges.Memory(b), empty)
+	f.printMemory("storage nodes", f.storage.Memory(b), emptyStorage)
+	f.printf("| kernel memory per socket, at each end | %.1f KiB |\n", float64(proc.SlabBytes(b)-kernel)/1024/float64(2*f.sockets))
 	f.measureRecovery()
-	fmt.Printf("\n%s.\n", machine())
+	fmt.Printf("\n%s.\n", report.Machine())
 	if f.sockets == publishedFleet && !b.Failed() {
-		storeSection(b, fleetSection, f.table.String()+"\nOne run.\n")
+		report.StoreSection(b, fleetSection, f.table.String()+"\nOne run.\n")
 	}
 }
 
@@ -81,21 +87,21 @@ func startFleet(b *testing.B) *fleet {
 	if err != nil || sockets < roomSize || sockets > maxFleet || sockets%roomSize != 0 {
 		b.Fatalf("PUSHD_SOCKETS: want a multiple of %d up to %d, got %q", roomSize, maxFleet, size)
 	}
-	if fileLimit(b) < 2*spareFiles {
-		b.Fatalf("the open-file limit is %d; raise ulimit -n to at least %d", fileLimit(b), 2*spareFiles)
+	if proc.FileLimit(b) < 2*spareFiles {
+		b.Fatalf("the open-file limit is %d; raise ulimit -n to at least %d", proc.FileLimit(b), 2*spareFiles)
 	}
-	secure := newSecurity(b, newCertificate(b))
-	f := &fleet{b: b, sockets: sockets, secret: secure.secret, storage: startPushd(b, build{binary: pushdBinary}, secure), random: rand.New(rand.NewPCG(1, 1))}
-	perEdge := min(fileLimit(b)-spareFiles, maxPerEdge)
+	secure := peer.NewSecurity(b, rig.NewCertificate(b))
+	f := &fleet{b: b, sockets: sockets, secret: secure.Secret, storage: cluster.StartPushd(b, rig.Build{Binary: rig.PushdBinary}, secure), random: rand.New(rand.NewPCG(1, 1))}
+	perEdge := min(proc.FileLimit(b)-spareFiles, maxPerEdge)
 	for i := range (sockets+perEdge-1)/perEdge + 1 {
-		edge := startAgent(b, pushdBinary, agentOptions{name: fmt.Sprint("e", i+1), join: f.storage.seed, flags: []string{"--role", "edge", "--max-connections", fmt.Sprint(fileLimit(b) - spareFiles/2)}, secure: secure})
-		f.edges.processes, f.addrs = append(f.edges.processes, edge.process), append(f.addrs, edge.addr)
+		edge := peer.StartAgent(b, rig.PushdBinary, peer.AgentOptions{Name: fmt.Sprint("e", i+1), Join: f.storage.Seed, Flags: []string{"--role", "edge", "--max-connections", fmt.Sprint(proc.FileLimit(b) - spareFiles/2)}, Secure: secure})
+		f.edges.Processes, f.addrs = append(f.edges.Processes, edge.Process), append(f.addrs, edge.Addr)
 	}
 	return f
 }
 
 func (f *fleet) startClients() {
-	each := min(fileLimit(f.b)-spareFiles, maxPerClient)
+	each := min(proc.FileLimit(f.b)-spareFiles, maxPerClient)
 	for from := 0; from < f.sockets; from += each {
 		n := len(f.clients)
 		config, err := json.Marshal(userRange{From: from, To: min(from+each, f.sockets), Source: net.IPv4(127, 1, byte(n>>8), byte(n)), Edges: f.addrs, Secret: f.secret})
@@ -103,7 +109,7 @@ func (f *fleet) startClients() {
 			f.b.Fatal(err)
 		}
 		// A collection scans the stacks of all users, which would count as the servers' latency.
-		f.clients = append(f.clients, startProcess(f.b, []string{usersVariable + "=" + string(config), "GOMAXPROCS=1", "GOGC=400"}, os.Args[0]))
+		f.clients = append(f.clients, proc.Start(f.b, []string{usersVariable + "=" + string(config), "GOMAXPROCS=1", "GOGC=400"}, os.Args[0]))
 	}
 }
 
@@ -112,15 +118,15 @@ func (f *fleet) await(what string, done func(tally) bool) (sum tally) {
 	for progress := time.Now(); !done(sum); time.Sleep(100 * time.Millisecond) {
 		for _, p := range f.clients {
 			var t tally
-			_, _ = fmt.Fprintln(p.stdin)
-			if err := json.NewDecoder(p.stdout).Decode(&t); err != nil {
+			_, _ = fmt.Fprintln(p.Stdin)
+			if err := json.NewDecoder(p.Stdout).Decode(&t); err != nil {
 				f.b.Fatalf("waiting for %s: a client process failed: %v", what, err)
 			}
 			if sum.add(t); t.Subscribed+len(t.Latencies) > 0 {
 				progress = time.Now()
 			}
 		}
-		if time.Since(progress) > patience {
+		if time.Since(progress) > crowd.Patience {
 			f.b.Fatalf("waiting for %s: stuck at %d connections and %d deliveries", what, sum.Subscribed, len(sum.Latencies))
 		}
 	}
@@ -150,9 +156,9 @@ func (f *fleet) publish() (stop func() int) {
 			}
 			due += audience
 			// Latency counts from the scheduled time, so a stalled publisher hides nothing.
-			e := client.Event{Topic: topic, ContentType: "application/json", Data: fmt.Appendf(nil, `{"sent":%d,"text":%q}`, at.UnixNano(), padding[:90])}
+			e := client.Event{Topic: topic, ContentType: "application/json", Data: fmt.Appendf(nil, `{"sent":%d,"text":%q}`, at.UnixNano(), crowd.Padding[:90])}
 			wg.Go(func() {
-				if _, err := f.storage.publishers[n%len(f.storage.publishers)].Publish(f.b.Context(), e); err != nil && !f.b.Failed() {
+				if _, err := f.storage.Publishers[n%len(f.storage.Publishers)].Publish(f.b.Context(), e); err != nil && !f.b.Failed() {
 					f.b.Errorf("publish to %s: %v", topic, err)
 				}
 			})
@@ -162,12 +168,12 @@ func (f *fleet) publish() (stop func() int) {
 }
 
 func (f *fleet) measureDelivery() {
-	edges, storage, stop := f.edges.clock(f.b), f.storage.clock(f.b), f.publish()
+	edges, storage, stop := f.edges.Clock(f.b), f.storage.Clock(f.b), f.publish()
 	time.Sleep(fleetSpan)
 	due := stop()
-	edges, storage = f.edges.clock(f.b)-edges, f.storage.clock(f.b)-storage
+	edges, storage = f.edges.Clock(f.b)-edges, f.storage.Clock(f.b)-storage
 	l := f.await(fmt.Sprint(due, " deliveries"), func(t tally) bool { return len(t.Latencies) == due }).Latencies
-	f.printf("| latency of %s deliveries | p50 %s ms, p99 %s ms |\n", thousands(due), figure(l.percentile(50)), figure(l.percentile(99)))
+	f.printf("| latency of %s deliveries | p50 %s ms, p99 %s ms |\n", report.Thousands(due), report.Figure(l.Percentile(50)), report.Figure(l.Percentile(99)))
 	f.printf("| CPU of all edge nodes, all storage nodes | %.2f, %.2f cores |\n", edges.Seconds()/fleetSpan.Seconds(), storage.Seconds()/fleetSpan.Seconds())
 }
 
@@ -176,12 +182,12 @@ func (f *fleet) measureRecovery() {
 	stop := f.publish()
 	time.Sleep(time.Second) // so that events are in flight
 	killed := time.Now()
-	f.edges.processes[0].end()
+	f.edges.Processes[0].End()
 	sum := f.await("reconnects", func(t tally) bool { return t.Subscribed == displaced })
 	missing := stop() - len(sum.Latencies)
 	sum.add(f.await(fmt.Sprint(missing, " deliveries"), func(t tally) bool { return len(t.Latencies) == missing }))
 	f.printf("| from killing an edge until its %s clients have caught up | %.1f s; %s events replayed, none lost |\n",
-		thousands(displaced), time.Unix(0, sum.Recovered).Sub(killed).Seconds(), thousands(sum.Replayed))
+		report.Thousands(displaced), time.Unix(0, sum.Recovered).Sub(killed).Seconds(), report.Thousands(sum.Replayed))
 }
 
 func (f *fleet) printMemory(of string, now, empty int) {

@@ -16,6 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pushd/pushd/integration/peers/internal/crowd"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -39,11 +41,11 @@ type userRange struct {
 
 // tally is what users have seen since the last report.
 type tally struct {
-	Subscribed int       // connections with both subscriptions confirmed
-	Refused    int       // attempts to connect that failed
-	Replayed   int       // events published while their user was disconnected
-	Latencies  latencies // one per delivery
-	Recovered  int64     // Unix nanoseconds of the last subscription or replayed event
+	Subscribed int           // connections with both subscriptions confirmed
+	Refused    int           // attempts to connect that failed
+	Replayed   int           // events published while their user was disconnected
+	Latencies  rig.Latencies // one per delivery
+	Recovered  int64         // Unix nanoseconds of the last subscription or replayed event
 }
 
 func (t *tally) add(other tally) {
@@ -113,18 +115,16 @@ func userToken(secret []byte, id int) string {
 	topics, read := userTopics(id), []string{"sub", "hist"}
 	token, err := client.CreateToken(secret, protocol.TokenSpec{Subject: fmt.Sprint(id), Cap: map[string][]string{topics[0]: read, topics[1]: read}})
 	if err != nil {
-		panic(err) // newSecurity made the secret
+		panic(err) // peer.NewSecurity made the secret
 	}
 	return token
 }
-
-var errDisconnected = errors.New("disconnected")
 
 // run returns only after a failure. Users of the first edge may be disconnected once, and then spread over the others.
 func (u *user) run() error {
 	edges := u.group.Edges
 	err := u.connect(edges[u.id%len(edges)])
-	if u.id%len(edges) == 0 && errors.Is(err, errDisconnected) {
+	if u.id%len(edges) == 0 && errors.Is(err, crowd.ErrDisconnected) {
 		err = u.connect(edges[1+u.id/len(edges)%(len(edges)-1)])
 	}
 	return err
@@ -145,7 +145,7 @@ func (u *user) connect(addr string) error {
 	defer func() { _ = conn.NetConn().Close() }()
 	var commands []byte
 	for i, topic := range userTopics(u.id) {
-		commands = appendFrame(commands, opText, fmt.Appendf(nil, `{"id":%d,"subscribe":{"topics":[%q],"after":%q}}`, i+1, topic, u.subs[i].cursor))
+		commands = crowd.AppendFrame(commands, crowd.OpText, fmt.Appendf(nil, `{"id":%d,"subscribe":{"topics":[%q],"after":%q}}`, i+1, topic, u.subs[i].cursor))
 	}
 	u.pending = len(u.subs)
 	_, _ = conn.Write(commands) // a failure also fails the next read
@@ -175,27 +175,16 @@ func loopbackDialer(source net.IP) *net.Dialer {
 	}}
 }
 
-// scanFrames returns a scanner of WebSocket payloads, and the opcode of its current one.
-func scanFrames(in io.Reader) (frames *bufio.Scanner, opcode *byte) {
-	frames, opcode = bufio.NewScanner(in), new(byte)
-	frames.Buffer(make([]byte, 1024), 1<<20)
-	frames.Split(func(b []byte, _ bool) (n int, payload []byte, _ error) {
-		*opcode, payload, n = nextFrame(b)
-		return n, payload, nil
-	})
-	return frames, opcode
-}
-
 func (u *user) read(conn net.Conn, in io.Reader) error {
-	frames, opcode := scanFrames(in)
+	frames, opcode := crowd.ScanFrames(in)
 	for frames.Scan() {
-		if *opcode == opPing {
-			_, _ = conn.Write(appendFrame(nil, opPong, frames.Bytes()))
+		if *opcode == crowd.OpPing {
+			_, _ = conn.Write(crowd.AppendFrame(nil, crowd.OpPong, frames.Bytes()))
 		} else if err := u.receive(frames.Bytes()); err != nil {
 			return fmt.Errorf("%w: %q", err, frames.Bytes())
 		}
 	}
-	return errors.Join(errDisconnected, frames.Err())
+	return errors.Join(crowd.ErrDisconnected, frames.Err())
 }
 
 // receive accepts only confirmations and the next event of one of the user's topics.
@@ -231,7 +220,7 @@ func (u *user) receive(text []byte) error {
 		return fmt.Errorf("want offset %d", s.offset)
 	}
 	s.cursor = m.Event.Cursor
-	t := tally{Latencies: latencies{time.Duration(now - m.Event.Data.Sent)}}
+	t := tally{Latencies: rig.Latencies{time.Duration(now - m.Event.Data.Sent)}}
 	if m.Event.Data.Sent < s.since {
 		t.Replayed, t.Recovered = 1, now
 	}

@@ -14,6 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/peers/internal/cluster"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -28,7 +33,7 @@ const (
 // WebSocket, a webhook and a consumer.
 type smallCluster struct {
 	b          *testing.B
-	nodes      []*agent
+	nodes      []*peer.Agent
 	client     *client.Client // of all nodes
 	publishing background
 	minute     int
@@ -62,7 +67,7 @@ func measureSmallMachines(b *testing.B) {
 	var rows [][]string
 	for period := range 6 {
 		if period > 0 {
-			c.nodes[period%2].restart(b) // the third node ages
+			c.nodes[period%2].Restart(b) // the third node ages
 		}
 		if period == 5 {
 			c.eraseFirstEvents()
@@ -83,7 +88,7 @@ func rampSmallMachines(b *testing.B) {
 	defer c.publishing.stop()
 	var rows [][]string
 	for _, step := range []struct{ rate, topics int }{{2000, 2000}, {4000, 2000}, {8000, 2000}, {16_000, 2000}, {4000, math.MaxInt}} {
-		c.nodes[0].restart(b)
+		c.nodes[0].Restart(b)
 		more := background{b: b}
 		more.start(func(stop func() bool) error {
 			return spreadLoad("bulk", step.topics, 200, step.rate).run(b.Context(), pushdStore{c.client}, &c.bulk, stop)
@@ -97,9 +102,9 @@ func rampSmallMachines(b *testing.B) {
 
 func startSmallCluster(b *testing.B) *smallCluster {
 	c := &smallCluster{b: b, publishing: background{b: b}}
-	c.nodes, c.client = startThree(b, pushdBinary, func() agentOptions {
-		o := withMemory(b, smallMiB*mebibyte)
-		o.flags = []string{"--webhook-allow-private", "--webhook-allow-http", "--webhook-no-verify"}
+	c.nodes, c.client = cluster.StartThree(b, rig.PushdBinary, func() peer.AgentOptions {
+		o := withMemory(b, smallMiB*proc.MiB)
+		o.Flags = []string{"--webhook-allow-private", "--webhook-allow-http", "--webhook-no-verify"}
 		return o
 	})
 	load, topics, readers := spreadLoad("users", smallSockets, 200, smallRate), []string{"users.*"}, &background{b: b}
@@ -107,9 +112,9 @@ func startSmallCluster(b *testing.B) *smallCluster {
 	endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { c.called.add(r.Header.Get("Pushd-Event-Id")) }))
 	b.Cleanup(endpoint.Close)
 	_, err := c.client.Admin().AddWebhook(b.Context(), protocol.WebhookSpec{URL: endpoint.URL, Topics: topics, After: "earliest"})
-	must(b, err)
+	rig.Must(b, err)
 	_, err = c.client.Admin().PutConsumer(b.Context(), "worker", protocol.ConsumerSpec{Topics: topics, After: "earliest"})
-	must(b, err)
+	rig.Must(b, err)
 	readers.startUntilEnd(func() error {
 		return c.client.Consume(b.Context(), "worker", func(_ context.Context, e client.LeasedEvent) error {
 			c.consumed.add(e.ID)
@@ -127,8 +132,8 @@ func startSmallCluster(b *testing.B) *smallCluster {
 func (c *smallCluster) eraseFirstEvents() {
 	for user := range 20 {
 		topic, err := c.client.Admin().Topic(c.b.Context(), fmt.Sprint("users.", user))
-		must(c.b, err)
-		must(c.b, c.client.Erase(c.b.Context(), topic.Topic, topic.Epoch, 1))
+		rig.Must(c.b, err)
+		rig.Must(c.b, c.client.Erase(c.b.Context(), topic.Topic, topic.Epoch, 1))
 	}
 }
 
@@ -136,7 +141,7 @@ func (c *smallCluster) eraseFirstEvents() {
 func (c *smallCluster) subscribe(user int, topic string) error {
 	var servers []string
 	for i := range c.nodes {
-		servers = append(servers, "http://"+c.nodes[(user+i)%len(c.nodes)].addr)
+		servers = append(servers, "http://"+c.nodes[(user+i)%len(c.nodes)].Addr)
 	}
 	own, err := client.New(client.Options{Servers: servers})
 	if err != nil {
@@ -168,28 +173,28 @@ func (c *smallCluster) measure(minutes int) (row []string, peak float64) {
 		pause(c.b, time.Minute)
 		c.minute++
 		for _, node := range c.nodes {
-			live = max(live, node.printUsage(c.b, c.minute))
-			peak = max(peak, node.statusMiB(c.b, "VmHWM"))
+			live = max(live, node.PrintUsage(c.b, c.minute))
+			peak = max(peak, node.StatusMiB(c.b, "VmHWM"))
 		}
 	}
 	seconds := time.Since(began).Seconds()
 	rate := float64(c.stored.Load()+c.bulk.Load()-storedBefore) / seconds
 	cpu := 100 * (clockOfAll(c.b, c.nodes) - cpuBefore).Seconds() / seconds / float64(len(c.nodes))
-	row = []string{fmt.Sprintf("%d–%d", c.minute-minutes, c.minute), figure(rate), figure(cpu), figure(live), figure(peak), fmt.Sprint(c.nodesThatWarn())}
+	row = []string{fmt.Sprintf("%d–%d", c.minute-minutes, c.minute), report.Figure(rate), report.Figure(cpu), report.Figure(live), report.Figure(peak), fmt.Sprint(c.nodesThatWarn())}
 	fmt.Println(row)
 	return row, peak
 }
 
-func clockOfAll(b *testing.B, nodes []*agent) (sum time.Duration) {
+func clockOfAll(b *testing.B, nodes []*peer.Agent) (sum time.Duration) {
 	for _, node := range nodes {
-		sum += node.clock(b)
+		sum += node.Clock(b)
 	}
 	return sum
 }
 
 func (c *smallCluster) nodesThatWarn() (n int) {
 	var status protocol.ClusterStatus
-	wait(c.b, "the status", func() (err error) {
+	rig.Wait(c.b, "the status", func() (err error) {
 		status, err = c.client.Admin().Cluster(c.b.Context())
 		return err
 	})
@@ -204,9 +209,9 @@ func (c *smallCluster) nodesThatWarn() (n int) {
 // finish ends the load, prints the table, and checks that all events have arrived.
 func (c *smallCluster) finish(rows [][]string) {
 	c.publishing.stop()
-	fmt.Printf("\n%s", markdownTable(smallHeads, rows))
+	fmt.Printf("\n%s", report.MarkdownTable(smallHeads, rows))
 	for name, got := range map[string]*atomic.Int64{"WebSockets": &c.received, "webhook": &c.called.count, "consumer": &c.consumed.count} {
-		wait(c.b, "the events of the "+name, func() error { return wantCount(got.Load(), c.stored.Load()) })
+		rig.Wait(c.b, "the events of the "+name, func() error { return wantCount(got.Load(), c.stored.Load()) })
 	}
-	fmt.Printf("\nAll %s events reached their WebSocket, the webhook and the consumer.\n", thousands(int(c.stored.Load())))
+	fmt.Printf("\nAll %s events reached their WebSocket, the webhook and the consumer.\n", report.Thousands(int(c.stored.Load())))
 }

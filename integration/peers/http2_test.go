@@ -1,128 +1,93 @@
 package peers
 
 import (
-	"bufio"
-	"bytes"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pushd/pushd/integration/peers/internal/crowd"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 )
 
-const browsersSection = "browsers"
-
 // browserPaths are the ways in which clients receive events over TLS. Browsers use all but the second.
-var browserPaths = []browserPath{
-	{"WebSocket", webSocket, false},
-	{"SSE over HTTP/1.1", sse, false},
-	{"SSE over HTTP/2", sse, true},
-	{"long poll over HTTP/2", longPoll, true},
-}
-
-type browserPath struct {
-	name  string
-	kind  kind
-	http2 bool
+var browserPaths = []crowd.BrowserPath{
+	{Name: "WebSocket", Kind: crowd.WebSocket, HTTP2: false},
+	{Name: "SSE over HTTP/1.1", Kind: crowd.SSE, HTTP2: false},
+	{Name: "SSE over HTTP/2", Kind: crowd.SSE, HTTP2: true},
+	{Name: "long poll over HTTP/2", Kind: crowd.LongPoll, HTTP2: true},
 }
 
 // BenchmarkHTTP2 measures the paths of browsers: TLS, and a connection for each subscriber. All crowds stay connected and
 // take short turns, so that a change of the machine's speed affects each alike.
 func BenchmarkHTTP2(b *testing.B) {
 	const turnsPerRound, eventsPerTurn = 5, 3
-	divide(b)
-	nginx, module, err := findNchan()
-	must(b, err)
-	files := newCertificate(b)
-	peers := append(peersOverTLS(b, http2Variable+"=1"), nchanModule(nginx, module, &files))
-	costs := newTable(browsersSection, "Over TLS")
-	var crowds []*browserCrowd
+	proc.DivideCPUs(b)
+	nginx, module, err := peer.FindNchan()
+	rig.Must(b, err)
+	files := rig.NewCertificate(b)
+	peers := append(peer.OverTLS(b, peer.HTTP2Variable+"=1"), peer.Nchan(nginx, module, &files))
+	costs := report.NewTable(report.BrowsersSection, "Over TLS")
+	var crowds []*crowd.Browsers
 	for _, path := range browserPaths {
 		for _, p := range peers {
-			if s := p.start(b); s.serves(path.kind) {
+			if s := p.Start(b); s.Serves(path.Kind) {
 				crowds = append(crowds, gatherBrowsers(b, s, path, costs))
 			} else {
-				s.end()
+				s.End()
 			}
 		}
 	}
-	for range turnsPerRound * rounds(b) {
+	for range turnsPerRound * rig.Rounds(b) {
 		for _, c := range crowds {
-			used := c.server.clock(b)
+			used := c.Server.Clock(b)
 			for range eventsPerTurn {
-				c.deliver()
+				c.Deliver()
 			}
-			costs.add(c.path.name+": µs of CPU per delivery", c.server.name, microseconds(c.server.clock(b)-used, eventsPerTurn*c.size))
+			costs.Add(c.Path.Name+": µs of CPU per delivery", c.Server.Name, rig.Microseconds(c.Server.Clock(b)-used, eventsPerTurn*c.Size))
 		}
 	}
-	memoryRows := len(costs.loads) - len(browserPaths)
-	costs.loads = slices.Concat(costs.loads[memoryRows:], costs.loads[:memoryRows])
-	costs.write(b)
+	memoryRows := len(costs.Loads) - len(browserPaths)
+	costs.Loads = slices.Concat(costs.Loads[memoryRows:], costs.Loads[:memoryRows])
+	costs.Write(b)
 }
 
 // gatherBrowsers connects a crowd to a new process, and records its memory.
-func gatherBrowsers(b *testing.B, s *server, path browserPath, costs *table) *browserCrowd {
+func gatherBrowsers(b *testing.B, s *crowd.Server, path crowd.BrowserPath, costs *report.Table) *crowd.Browsers {
 	b.Helper()
 	const before = 100
-	c, n := newBrowserCrowd(b, s, path), scaled(b, 1000)
-	c.gather(before)
-	c.deliver()
-	live, resident := liveBytes(b, s), s.proportionalBytes(b)
-	c.gather(n)
-	costs.add(path.name+": KiB just after connecting", s.name, float64(s.proportionalBytes(b)-resident)/1024/float64(n))
-	c.deliver()
-	costs.add(path.name+": KiB after garbage collection", s.name, float64(liveBytes(b, s)-live)/1024/float64(n))
+	c, n := crowd.NewBrowsers(b, s, path), rig.Scaled(b, 1000)
+	c.Gather(before)
+	c.Deliver()
+	live, resident := liveBytes(b, s), s.ProportionalBytes(b)
+	c.Gather(n)
+	costs.Add(path.Name+": KiB just after connecting", s.Name, float64(s.ProportionalBytes(b)-resident)/1024/float64(n))
+	c.Deliver()
+	costs.Add(path.Name+": KiB after garbage collection", s.Name, float64(liveBytes(b, s)-live)/1024/float64(n))
 	return c
 }
 
 // liveBytes is what a Go server's objects and stacks occupy after a garbage collection. Nchan has no garbage.
-func liveBytes(b *testing.B, s *server) (sum int) {
+func liveBytes(b *testing.B, s *crowd.Server) (sum int) {
 	b.Helper()
-	if s.name == nchanName {
-		return s.proportionalBytes(b)
+	if s.Name == rig.NchanName {
+		return s.ProportionalBytes(b)
 	}
 	var profile []byte
 	for range 2 { // pools outlast one collection
 		var err error
-		profile, _, err = get("https://"+s.addr+"/debug/pprof/heap?gc=1&debug=1", "text/plain")
-		must(b, err)
+		profile, _, err = rig.Get("https://"+s.Addr+"/debug/pprof/heap?gc=1&debug=1", "text/plain")
+		rig.Must(b, err)
 	}
 	for _, label := range []string{"# HeapAlloc = ", "# Stack = "} {
 		_, rest, _ := strings.Cut(string(profile), label)
 		var n int
 		_, err := fmt.Sscan(rest, &n)
-		must(b, err)
+		rig.Must(b, err)
 		sum += n
 	}
 	return sum
-}
-
-// requestOverTLS returns a server's request for topic 0.
-func requestOverTLS(s *server, k kind, after string) (*http.Request, error) {
-	r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(s.open(k, 0, after))))
-	if err == nil {
-		r.URL.Scheme, r.URL.Host, r.Host, r.RequestURI = "https", s.addr, s.addr, ""
-	}
-	return r, err
-}
-
-// publishBesideTLS publishes to topic 0 of a server whose clients use TLS.
-func publishBesideTLS(b *testing.B, s *server, event []byte) {
-	b.Helper()
-	if s.serves(post) {
-		r, err := requestOverTLS(s, post, "")
-		must(b, err)
-		resp, err := httpClient.Post(r.URL.String(), "application/json", bytes.NewReader(event))
-		must(b, err)
-		_, _ = io.Copy(io.Discard, resp.Body) // so that the connection is used again
-		must(b, resp.Body.Close())
-		return
-	}
-	conn, err := net.Dial("tcp", s.publish.addr)
-	must(b, err)
-	defer conn.Close()
-	_, err = conn.Write(s.publish.appendAll(nil, []int{0}, [][]byte{event}))
-	must(b, err)
 }

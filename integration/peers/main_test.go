@@ -8,19 +8,23 @@ import (
 	"testing"
 
 	"github.com/pushd/pushd/integration/internal/ports"
+	"github.com/pushd/pushd/integration/peers/internal/disks"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 )
 
-// pushdBinary is the pushd that is measured: PUSHD_BINARY, or built from this checkout.
-var pushdBinary string
+// children are the servers that this binary can be, by their names in proc.ChildVariable.
+var children = map[string]proc.Child{"centrifuge": peer.ServeCentrifuge, "nats": peer.ServeNATS, "endpoints": serveEndpoints, "bare": peer.ServeBare, "disk": disks.ServeSlow}
 
 // TestMain is also the main function of each peer that is a library: this
 // binary, started again.
 func TestMain(m *testing.M) {
-	if name := os.Getenv(childVariable); name != "" {
-		os.Exit(serveChild(name))
+	if name := os.Getenv(proc.ChildVariable); name != "" {
+		os.Exit(proc.ServeChild(children[name]))
 	}
-	if config := os.Getenv(jetStreamVariable); config != "" {
-		os.Exit(serveJetStream(config))
+	if config := os.Getenv(peer.JetStreamVariable); config != "" {
+		os.Exit(peer.ServeJetStream(config))
 	}
 	if config := os.Getenv(usersVariable); config != "" {
 		os.Exit(serveUsers(config))
@@ -28,11 +32,11 @@ func TestMain(m *testing.M) {
 	if config := os.Getenv(stormVariable); config != "" {
 		os.Exit(serveStorm(config))
 	}
-	if cpu := os.Getenv(awakeVariable); cpu != "" {
-		os.Exit(spin(cpu))
+	if cpu := os.Getenv(proc.AwakeVariable); cpu != "" {
+		os.Exit(proc.Spin(cpu))
 	}
-	if baselineBinary != "" {
-		if err := denyIOUring(); err != nil {
+	if rig.BaselineBinary != "" {
+		if err := proc.DenyIOUring(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -41,7 +45,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	if pushdBinary = os.Getenv("PUSHD_BINARY"); pushdBinary != "" {
+	if rig.PushdBinary = os.Getenv("PUSHD_BINARY"); rig.PushdBinary != "" {
 		os.Exit(runAwake(m))
 	}
 	os.Exit(buildAndRun(m))
@@ -54,8 +58,8 @@ func buildAndRun(m *testing.M) int {
 		return 1
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	pushdBinary = filepath.Join(dir, "pushd")
-	command := exec.Command("go", "build", "-o", pushdBinary, "./cmd/pushd")
+	rig.PushdBinary = filepath.Join(dir, "pushd")
+	command := exec.Command("go", "build", "-o", rig.PushdBinary, "./cmd/pushd")
 	command.Dir = filepath.Join("..", "..") // there, since the module with pushd's dependencies is that one
 	if out, err := command.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "building pushd: %v\n%s", err, out)
@@ -65,7 +69,7 @@ func buildAndRun(m *testing.M) int {
 }
 
 func runAwake(m *testing.M) int {
-	stop, err := keepAwake()
+	stop, err := proc.KeepAwake()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1

@@ -8,6 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/peers/internal/crowd"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -28,29 +33,30 @@ func runTracing(t *trial) {
 		exports.Add(1)
 	}))
 	defer collector.Close()
-	divide(t.B)
-	node := build{binary: t.binary}.node()
-	plain := node.start(t.B)
+	proc.DivideCPUs(t.B)
+	v := rig.Build{Binary: t.binary}
+	node := peer.Pushd(v)
+	plain := node.Start(t.B)
 	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", collector.URL+"/v1/traces")
 	t.Setenv("OTEL_TRACES_SAMPLER", "parentbased_traceidratio")
 	t.Setenv("OTEL_TRACES_SAMPLER_ARG", "0.01")
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "200") // ms, so that the exports are part of each round
-	traced := node.start(t.B)
+	traced := node.Start(t.B)
 	var ratios []float64
-	for range 3 * rounds(t.B) {
-		ratios = append(ratios, measureRequests(t.B, traced, post, 64)/measureRequests(t.B, plain, post, 64))
+	for range 3 * rig.Rounds(t.B) {
+		ratios = append(ratios, measureRequests(t.B, traced, crowd.Post, 64)/measureRequests(t.B, plain, crowd.Post, 64))
 	}
 	if exports.Load() == 0 {
 		t.Fatal("the collector got no spans")
 	}
-	t.report("CPU per POST", "%.2f× that without a collector", median(ratios))
+	t.report("CPU per POST", "%.2f× that without a collector", rig.Median(ratios))
 }
 
 func runPausedWebhooks(t *trial) {
 	hosts, to := t.scaled(4000), startEndpoints(t.B)
 	node := t.start(to.agentOptions())
-	admin := node.client(t.B).Admin()
-	inParallel(t.B, hosts, 64, func(host int) error {
+	admin := node.Client(t.B).Admin()
+	rig.InParallel(t.B, hosts, 64, func(host int) error {
 		w, err := admin.AddWebhook(t.Context(), protocol.WebhookSpec{URL: to.url(host, 0), Topics: []string{itemTopic(host)}})
 		if err == nil {
 			_, err = admin.PauseWebhook(t.Context(), w.ID)
@@ -59,7 +65,7 @@ func runPausedWebhooks(t *trial) {
 	})
 	idle := func() string {
 		time.Sleep(5 * time.Second)
-		return figure(node.percentOfCore(t.B, func() { time.Sleep(10 * time.Second) }))
+		return report.Figure(node.PercentOfCore(t.B, func() { time.Sleep(10 * time.Second) }))
 	}
 	without := idle()
 	publishToHosts(t, hosts, hosts)

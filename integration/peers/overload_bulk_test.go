@@ -6,6 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushd/pushd/integration/peers/internal/cluster"
+	"github.com/pushd/pushd/integration/peers/internal/disks"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -28,28 +33,28 @@ var (
 
 // runSnapshots publishes events of 1 KB with ids to one partition, whose table of ids is full.
 func runSnapshots(t *trial) {
-	disk := newSlowDisk(t.B, t.TempDir())
-	node := t.start(agentOptions{dataDir: disk.dir + "/data", flags: []string{"--partitions", "1"}})
+	disk := disks.NewSlow(t.B, t.TempDir())
+	node := t.start(peer.AgentOptions{DataDir: disk.Dir + "/data", Flags: []string{"--partitions", "1"}})
 	publish := newBulkPublisher(t, node, t.scaled(snapshotTopics)).publish
-	inParallel(t.B, t.scaled(snapshotIDs/datasetBatch), 4, func(batch int) error { return publish(batch*datasetBatch, datasetBatch, "x") })
+	rig.InParallel(t.B, t.scaled(snapshotIDs/datasetBatch), 4, func(batch int) error { return publish(batch*datasetBatch, datasetBatch, "x") })
 	data, batches := strings.Repeat("x", 1000), t.scaled(int(snapshotFor/time.Second)*snapshotRate/snapshotBatch)
 	var took time.Duration
-	t.measure([]*agent{node}, func() {
+	t.measure([]*peer.Agent{node}, func() {
 		began := time.Now()
-		inParallel(t.B, batches, snapshotPublishers, func(batch int) error {
+		rig.InParallel(t.B, batches, snapshotPublishers, func(batch int) error {
 			time.Sleep(time.Until(began.Add(time.Duration(batch) * snapshotBatch * time.Second / snapshotRate)))
 			return publish(batch*snapshotBatch, snapshotBatch, data)
 		})
 		took = time.Since(began)
 	})
-	t.report("events of 1 KB per second", "%s", thousands(int(float64(batches*snapshotBatch)/took.Seconds())))
+	t.report("events of 1 KB per second", "%s", report.Thousands(int(float64(batches*snapshotBatch)/took.Seconds())))
 }
 
 // runTrim leaves one of each topic's six events. It measures until the compaction that follows has had some seconds.
 func runTrim(t *trial) {
 	node := t.startOnDataset()
-	admin := node.client(t.B).Admin()
-	t.measure([]*agent{node}, func() {
+	admin := node.Client(t.B).Admin()
+	t.measure([]*peer.Agent{node}, func() {
 		began := time.Now()
 		if _, err := admin.PutPolicy(t.Context(), protocol.Policy{Pattern: "item.*", MaxEvents: 1}); err != nil {
 			t.Log(err) // 0.5.0 responds only after the trim, which can outlast the request; the topics show whether it ran
@@ -57,7 +62,7 @@ func runTrim(t *trial) {
 		waitLong(t, "the trim", func() error {
 			last, err := admin.Topics(t.Context(), "item.", itemTopic(max(0, t.scaled(datasetTopics)-100)), 100)
 			if err == nil && slices.ContainsFunc(last.Topics, func(topic protocol.TopicInfo) bool { return topic.Events > 1 }) {
-				err = errNone
+				err = rig.ErrNone
 			}
 			return err
 		})
@@ -70,46 +75,46 @@ func runTrim(t *trial) {
 // dies has first filled the others at full speed. All nodes share one disk.
 func runReplace(t *trial) {
 	first := t.startOnDataset("--transfer-mib", "1000")
-	survivors := []*agent{t.start(agentOptions{}), t.start(agentOptions{})}
-	admin := survivors[0].client(t.B).Admin()
+	survivors := []*peer.Agent{t.start(peer.AgentOptions{}), t.start(peer.AgentOptions{})}
+	admin := survivors[0].Client(t.B).Admin()
 	waitLong(t, "three replicas of each partition", func() error { return votingOn(t, admin, first, survivors[0], survivors[1]) })
-	first.end()
+	first.End()
 	waitLong(t, "the removal of the dead node", func() error {
-		_, err := admin.ChangeCluster(t.Context(), protocol.ClusterChange{Kind: protocol.RemoveNode, Node: first.name, Force: true})
+		_, err := admin.ChangeCluster(t.Context(), protocol.ClusterChange{Kind: protocol.RemoveNode, Node: first.Name, Force: true})
 		return err
 	})
 	waitLong(t, "leaders", func() error { return votingOn(t, admin, survivors...) })
-	var spare *agent
+	var spare *peer.Agent
 	t.measure(survivors, func() {
 		began := time.Now()
-		spare = t.start(agentOptions{})
+		spare = t.start(peer.AgentOptions{})
 		waitLong(t, "the new node's replicas", func() error { return votingOn(t, admin, spare) })
 		t.report("duration", "%.0f s", time.Since(began).Seconds())
-		waitLong(t, "evenly spread leaders", func() error { return evenlyLed(t.Context(), admin) })
+		waitLong(t, "evenly spread leaders", func() error { return cluster.EvenlyLed(t.Context(), admin) })
 	})
 	t.report("of those, handovers to the new node", "%d", t.elections()[spare])
 }
 
 // votingOn returns nil if each partition has a running leader, and a current voter on each of some nodes.
-func votingOn(t *trial, admin *client.Admin, nodes ...*agent) error {
+func votingOn(t *trial, admin *client.Admin, nodes ...*peer.Agent) error {
 	s, err := admin.Cluster(t.Context())
 	for _, p := range s.Partitions {
-		if !slices.ContainsFunc(t.nodes, func(a *agent) bool { return a.name == p.Leader && a.isRunning() }) {
+		if !slices.ContainsFunc(t.nodes, func(a *peer.Agent) bool { return a.Name == p.Leader && a.IsRunning() }) {
 			return fmt.Errorf("partition %d is led by %q", p.ID, p.Leader)
 		}
 		for _, node := range nodes {
-			if !slices.ContainsFunc(p.Replicas, func(r protocol.ReplicaStatus) bool { return r.Node == node.name && r.Voter && r.Current }) {
-				return fmt.Errorf("partition %d has no current voter on %s", p.ID, node.name)
+			if !slices.ContainsFunc(p.Replicas, func(r protocol.ReplicaStatus) bool { return r.Node == node.Name && r.Voter && r.Current }) {
+				return fmt.Errorf("partition %d has no current voter on %s", p.ID, node.Name)
 			}
 		}
 	}
 	if err == nil && len(s.Partitions) == 0 {
-		return errNone
+		return rig.ErrNone
 	}
 	return err
 }
 
-// waitLong is wait for bulk work. It asks rarely, so as not to add to the load.
+// waitLong is [rig.Wait] for bulk work. It asks rarely, so as not to add to the load.
 func waitLong(t *trial, what string, ask func() error) {
 	t.Helper()
 	deadline := time.Now().Add(bulkLimit)

@@ -13,6 +13,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pushd/pushd/integration/peers/internal/disks"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol/client"
 )
 
@@ -26,33 +30,33 @@ var _ = addOverload(overload{name: "cold", title: "cold reads of 1,000,000 topic
 
 // runCold reads whole topics of which nothing is cached: a few per second, and then as many as the node serves.
 func runCold(t *trial) {
-	disk := newSlowDisk(t.B, t.dataset())
-	node := t.start(agentOptions{name: datasetNode, dataDir: disk.dir + "/data"})
-	at, r := []*agent{node}, &coldReader{trial: t, client: node.client(t.B)}
+	disk := disks.NewSlow(t.B, t.dataset())
+	node := t.start(peer.AgentOptions{Name: datasetNode, DataDir: disk.Dir + "/data"})
+	at, r := []*peer.Agent{node}, &coldReader{trial: t, client: node.Client(t.B)}
 	time.Sleep(2 * time.Second) // for the snapshots that follow a replay
-	idle := t.beside(at, func() { time.Sleep(tailSpan) })
+	idle := t.beside(at, func() { time.Sleep(rig.TailSpan) })
 	t.report("other users' p99 without reads", "%s", idle)
 
 	evictEvents(t, node)
-	before, _ := disk.reads(t.B)
+	before, _ := disk.Reads(t.B)
 	steady := t.beside(at, r.readSteadily)
-	after, _ := disk.reads(t.B)
+	after, _ := disk.Reads(t.B)
 	reads := float64(r.reads.Load())
 	t.report("the same at 5 reads/s", "%s", steady)
-	t.report("time and bytes per read", "%s ms, %s MB", figure(float64(r.took.Load())/1e6/reads), figure(float64(after-before)/1e6/reads))
+	t.report("time and bytes per read", "%s ms, %s MB", report.Figure(float64(r.took.Load())/1e6/reads), report.Figure(float64(after-before)/1e6/reads))
 
 	evictEvents(t, node)
 	var inFlight, rate float64
 	crowded := t.beside(at, func() {
-		_, before := disk.reads(t.B)
+		_, before := disk.Reads(t.B)
 		began, done := time.Now(), r.reads.Load()
 		r.readGreedily()
-		_, after := disk.reads(t.B)
+		_, after := disk.Reads(t.B)
 		inFlight, rate = float64(after-before)/float64(time.Since(began)), float64(r.reads.Load()-done)/time.Since(began).Seconds()
 	})
 	t.report("other users' p99 beside 32 readers", "%s", crowded)
-	t.report("their reads per second", "%s", figure(rate))
-	t.Logf("disk reads in flight: %s", figure(inFlight))
+	t.report("their reads per second", "%s", report.Figure(rate))
+	t.Logf("disk reads in flight: %s", report.Figure(inFlight))
 }
 
 type coldReader struct {
@@ -96,12 +100,12 @@ func (r *coldReader) readGreedily() {
 }
 
 // evictEvents drops a node's segments and indexes from the page cache. Mapped pages have to be paged out first.
-func evictEvents(t *trial, node *agent) {
+func evictEvents(t *trial, node *peer.Agent) {
 	t.Helper()
-	process, err := unix.PidfdOpen(node.pid(), 0)
-	must(t.B, err)
+	process, err := unix.PidfdOpen(node.PID(), 0)
+	rig.Must(t.B, err)
 	defer unix.Close(process)
-	for line := range strings.Lines(readFile(t.B, fmt.Sprintf("/proc/%d/maps", node.pid()))) {
+	for line := range strings.Lines(rig.ReadFile(t.B, fmt.Sprintf("/proc/%d/maps", node.PID()))) {
 		var from, to uintptr
 		if _, err := fmt.Sscanf(line, "%x-%x", &from, &to); err != nil || !isEventFile(strings.TrimSpace(line)) {
 			continue
@@ -111,13 +115,13 @@ func evictEvents(t *trial, node *agent) {
 			t.Fatalf("page out %s: %v", line, errno)
 		}
 	}
-	paths, err := filepath.Glob(node.dataDir + "/part/*/*")
+	paths, err := filepath.Glob(node.DataDir + "/part/*/*")
 	if err != nil || len(paths) == 0 {
-		t.Fatalf("got no segments in %s: %v", node.dataDir, err)
+		t.Fatalf("got no segments in %s: %v", node.DataDir, err)
 	}
 	for _, path := range paths {
 		if file, err := os.Open(path); err == nil {
-			must(t.B, unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED))
+			rig.Must(t.B, unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED))
 			_ = file.Close()
 		}
 	}

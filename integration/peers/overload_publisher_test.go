@@ -6,18 +6,20 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"sync"
+
+	"github.com/pushd/pushd/integration/peers/internal/peer"
 )
 
 // bulkPublisher posts batches with little CPU. The Go client would use as much as the node, and on two cores the other
 // users would wait for it.
 type bulkPublisher struct {
-	node   *agent
+	node   *peer.Agent
 	topics int
 	http   *http.Client
 	bodies sync.Pool
 }
 
-func newBulkPublisher(t *trial, node *agent, topics int) *bulkPublisher {
+func newBulkPublisher(t *trial, node *peer.Agent, topics int) *bulkPublisher {
 	p := &bulkPublisher{
 		node: node, topics: topics,
 		http:   &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: snapshotPublishers}},

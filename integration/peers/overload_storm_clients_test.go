@@ -23,6 +23,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 	"golang.org/x/sys/unix"
 
+	"github.com/pushd/pushd/integration/peers/internal/crowd"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -104,9 +105,9 @@ func (c *stormClient) run() {
 		_, _ = io.Copy(io.Discard, conn)
 		return
 	}
-	for frames, opcode := scanFrames(conn); frames.Scan(); {
-		if *opcode == opPing {
-			_, _ = conn.Write(appendFrame(nil, opPong, frames.Bytes()))
+	for frames, opcode := crowd.ScanFrames(conn); frames.Scan(); {
+		if *opcode == crowd.OpPing {
+			_, _ = conn.Write(crowd.AppendFrame(nil, crowd.OpPong, frames.Bytes()))
 		}
 	}
 }
@@ -154,10 +155,10 @@ func (c *stormClient) subscribeOverHTTP2(conn net.Conn) error {
 	for got := 0; got < stormMissed; {
 		f, err := framer.ReadFrame()
 		if err != nil || f.Header().StreamID == 1 && f.Header().Flags.Has(http2.FlagDataEndStream) {
-			return errors.Join(errDisconnected, err)
+			return errors.Join(crowd.ErrDisconnected, err)
 		}
 		if data, ok := f.(*http2.DataFrame); ok {
-			got += bytes.Count(data.Data(), padding)
+			got += bytes.Count(data.Data(), crowd.Padding)
 		}
 	}
 	return nil
@@ -169,19 +170,19 @@ func (c *stormClient) subscribe(conn net.Conn) error {
 		return err
 	}
 	_ = conn.SetDeadline(time.Now().Add(attemptTimeout))
-	_, _ = conn.Write(appendFrame(nil, opText, fmt.Appendf(nil, `{"id":1,"subscribe":{"topics":[%q],"after":%q}}`, userTopics(c.id)[0], c.storm.Cursor)))
-	frames, _ := scanFrames(in)
+	_, _ = conn.Write(crowd.AppendFrame(nil, crowd.OpText, fmt.Appendf(nil, `{"id":1,"subscribe":{"topics":[%q],"after":%q}}`, userTopics(c.id)[0], c.storm.Cursor)))
+	frames, _ := crowd.ScanFrames(in)
 	for got := 0; frames.Scan(); {
-		if got += bytes.Count(frames.Bytes(), padding); got == stormMissed {
+		if got += bytes.Count(frames.Bytes(), crowd.Padding); got == stormMissed {
 			return nil
 		}
 	}
-	return errors.Join(errDisconnected, frames.Err())
+	return errors.Join(crowd.ErrDisconnected, frames.Err())
 }
 
 // openWebSocket authenticates as a browser does.
 func openWebSocket(conn net.Conn, in *bufio.Reader, token string) error {
-	if _, err := conn.Write(upgrade("/v1/events", "pushd.v1.json, "+wire.TokenSubprotocol+base64.RawURLEncoding.EncodeToString([]byte(token)))); err != nil {
+	if _, err := conn.Write(crowd.Upgrade("/v1/events", "pushd.v1.json, "+wire.TokenSubprotocol+base64.RawURLEncoding.EncodeToString([]byte(token)))); err != nil {
 		return err
 	}
 	response, err := http.ReadResponse(in, nil)

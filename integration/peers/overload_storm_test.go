@@ -10,6 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/peers/internal/crowd"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol/client"
 )
 
@@ -23,43 +28,43 @@ const (
 )
 
 var (
-	_ = addOverload(overload{name: "storm-rsa", title: "15,000 TLS clients reconnect, RSA 2048", run: func(t *trial) { runStorm(t, newRSACertificate(t.B), false) }})
-	_ = addOverload(overload{name: "storm-ecdsa", title: "15,000 TLS clients reconnect, ECDSA P-256", run: func(t *trial) { runStorm(t, newCertificate(t.B), false) }})
-	_ = addOverload(overload{name: "storm-http2", title: "15,000 SSE clients reconnect over HTTP/2, ECDSA P-256", run: func(t *trial) { runStorm(t, newCertificate(t.B), true) }})
+	_ = addOverload(overload{name: "storm-rsa", title: "15,000 TLS clients reconnect, RSA 2048", run: func(t *trial) { runStorm(t, rig.NewRSACertificate(t.B), false) }})
+	_ = addOverload(overload{name: "storm-ecdsa", title: "15,000 TLS clients reconnect, ECDSA P-256", run: func(t *trial) { runStorm(t, rig.NewCertificate(t.B), false) }})
+	_ = addOverload(overload{name: "storm-http2", title: "15,000 SSE clients reconnect over HTTP/2, ECDSA P-256", run: func(t *trial) { runStorm(t, rig.NewCertificate(t.B), true) }})
 )
 
 // runStorm has clients with TLS and tokens reach one of three nodes within a second, and resume.
-func runStorm(t *trial, c certificate, http2 bool) {
-	t.secure = newSecurity(t.B, c)
-	node := t.startThree(agentOptions{})[0]
-	plan := stormPlan{Addr: netip.MustParseAddrPort(node.addr), Secret: t.secure.secret, Clients: t.scaled(stormClients), HTTP2: http2}
-	plan.Cursor = publishMissed(t, node.client(t.B), stormCalm+plan.Clients)
+func runStorm(t *trial, c rig.Certificate, http2 bool) {
+	t.secure = peer.NewSecurity(t.B, c)
+	node := t.startThree(peer.AgentOptions{})[0]
+	plan := stormPlan{Addr: netip.MustParseAddrPort(node.Addr), Secret: t.secure.Secret, Clients: t.scaled(stormClients), HTTP2: http2}
+	plan.Cursor = publishMissed(t, node.Client(t.B), stormCalm+plan.Clients)
 	config, err := json.Marshal(plan)
-	must(t.B, err)
+	rig.Must(t.B, err)
 	// At a lower priority the clients would fall behind a fast node, and time out on responses that have long arrived.
-	clients := startProcess(t.B, []string{stormVariable + "=" + string(config), "GOMAXPROCS=1", "GOGC=400"}, os.Args[0])
-	defer clients.end()
-	replies := json.NewDecoder(clients.stdout)
+	clients := proc.Start(t.B, []string{stormVariable + "=" + string(config), "GOMAXPROCS=1", "GOGC=400"}, os.Args[0])
+	defer clients.End()
+	replies := json.NewDecoder(clients.Stdout)
 	ask := func(command string) (p stormProgress) {
-		_, _ = fmt.Fprintln(clients.stdin, command)
-		must(t.B, replies.Decode(&p))
+		_, _ = fmt.Fprintln(clients.Stdin, command)
+		rig.Must(t.B, replies.Decode(&p))
 		return p
 	}
 	ask("prepare")
-	calm := node.clock(t.B)
+	calm := node.Clock(t.B)
 	ask("calm")
-	calm = (node.clock(t.B) - calm) / stormCalm
+	calm = (node.Clock(t.B) - calm) / stormCalm
 
 	var progress stormProgress
 	var first, last stormUsage
 	var back []string
-	t.measure([]*agent{node}, func() {
+	t.measure([]*peer.Agent{node}, func() {
 		first = readStormUsage(t, clients)
 		progress, last = ask("storm"), first
 		for traced := first; progress.Back < plan.Clients; {
 			took := last.at.Sub(first.at)
 			if collapsed := took > stormInterim/2 && progress.Back < plan.Clients/10; collapsed || took >= stormLimit {
-				clients.end() // so that the node recovers, and reports its elections
+				clients.End() // so that the node recovers, and reports its elections
 				break
 			}
 			if took >= stormInterim && back == nil {
@@ -75,13 +80,13 @@ func runStorm(t *trial, c certificate, http2 bool) {
 	})
 	each := float64(last.node-first.node) / float64(max(1, progress.Back))
 	t.report("clients back", "%s", strings.Join(append(back, progress.backAfter(last.at.Sub(first.at))), "; "))
-	t.report("failed attempts", "%s", thousands(progress.Failed))
-	t.report("CPU per client that is back", "%s ms, against %s ms without the storm", figure(each/1e6), figure(calm.Seconds()*1e3))
+	t.report("failed attempts", "%s", report.Thousands(progress.Failed))
+	t.report("CPU per client that is back", "%s ms, against %s ms without the storm", report.Figure(each/1e6), report.Figure(calm.Seconds()*1e3))
 	t.Logf("%s: %s", stormCores, last.coresSince(first))
 }
 
 func (p stormProgress) backAfter(d time.Duration) string {
-	return fmt.Sprintf("%s after %.0f s", thousands(p.Back), d.Seconds())
+	return fmt.Sprintf("%s after %.0f s", report.Thousands(p.Back), d.Seconds())
 }
 
 // stormUsage says where the processors' time has gone up to a moment.
@@ -90,8 +95,8 @@ type stormUsage struct {
 	node, others, clients, stolen time.Duration
 }
 
-func readStormUsage(t *trial, clients *process) stormUsage {
-	return stormUsage{time.Now(), t.nodes[0].clock(t.B), t.nodes[1].clock(t.B) + t.nodes[2].clock(t.B), clients.clock(t.B), stolenTime(t.B)}
+func readStormUsage(t *trial, clients *proc.Process) stormUsage {
+	return stormUsage{time.Now(), t.nodes[0].Clock(t.B), t.nodes[1].Clock(t.B) + t.nodes[2].Clock(t.B), clients.Clock(t.B), stolenTime(t.B)}
 }
 
 // coresSince returns the average number of cores that each party has used.
@@ -105,19 +110,19 @@ func (u stormUsage) coresSince(before stormUsage) string {
 func stolenTime(b *testing.B) time.Duration {
 	b.Helper()
 	const column, tick = 8, 10 * time.Millisecond // see proc_stat(5)
-	ticks, err := strconv.ParseInt(strings.Fields(readFile(b, "/proc/stat"))[column], 10, 64)
-	must(b, err)
+	ticks, err := strconv.ParseInt(strings.Fields(rig.ReadFile(b, "/proc/stat"))[column], 10, 64)
+	rig.Must(b, err)
 	return time.Duration(ticks) * tick
 }
 
 // publishMissed publishes to each client's topic, and returns a cursor before those events.
 func publishMissed(t *trial, c *client.Client, clients int) string {
 	page, err := c.History(t.Context(), []string{"user.*"}, "latest", 1)
-	must(t.B, err)
+	rig.Must(t.B, err)
 	p := c.Publisher()
 	defer p.Close()
-	inParallel(t.B, clients*stormMissed, 1024, func(i int) error {
-		_, err := p.Publish(t.Context(), client.Event{Topic: userTopics(i % clients)[0], ContentType: "text/plain", Data: padding})
+	rig.InParallel(t.B, clients*stormMissed, 1024, func(i int) error {
+		_, err := p.Publish(t.Context(), client.Event{Topic: userTopics(i % clients)[0], ContentType: "text/plain", Data: crowd.Padding})
 		return err
 	})
 	return page.Cursor

@@ -2,12 +2,12 @@ package peers
 
 import (
 	"fmt"
-	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 )
 
 // overload is a workload that must not stall the other users of a cluster.
@@ -32,41 +32,48 @@ func BenchmarkOverload(b *testing.B) { runOverloads(b, overloadSection, overload
 
 // runOverloads measures the workloads of one table. The baseline's results are only printed.
 func runOverloads(b *testing.B, section string, workloads []overload) {
-	stored := sizePercent(b) == 100 && rounds(b) >= leastRounds
-	current, baseline := overloadResults{}, overloadResults{}
+	stored := rig.SizePercent(b) == 100 && rig.Rounds(b) >= report.LeastRounds
+	current, baseline := report.Overloads{}, report.Overloads{}
 	if stored {
-		current = readOverloads(readFile(b, fileOf(b, section)), section)
+		current = report.ReadOverloads(rig.ReadFile(b, report.FileOf(b, section)), section)
 	}
 	for _, o := range workloads {
 		b.Run(o.name, func(b *testing.B) {
-			var currentRuns, baselineRuns [][]result
-			for range rounds(b) {
-				b.Run("current", func(b *testing.B) { currentRuns = append(currentRuns, o.measure(b, pushdBinary)) })
-				b.Run("baseline", func(b *testing.B) { baselineRuns = append(baselineRuns, o.measure(b, requireBaseline(b))) })
+			var currentRuns, baselineRuns [][]report.Result
+			for range rig.Rounds(b) {
+				b.Run("current", func(b *testing.B) { currentRuns = append(currentRuns, o.measure(b, rig.PushdBinary)) })
+				b.Run("baseline", func(b *testing.B) { baselineRuns = append(baselineRuns, o.measure(b, rig.RequireBaseline(b))) })
 			}
 			if baselineRuns != nil {
-				baseline[o.title] = medianResults(baselineRuns)
+				baseline[o.title] = report.MedianResults(baselineRuns)
 			}
-			if len(currentRuns) < rounds(b) {
+			if len(currentRuns) < rig.Rounds(b) {
 				return // a run has failed, or was not selected
 			}
-			current[o.title] = medianResults(currentRuns)
+			current[o.title] = report.MedianResults(currentRuns)
 			if stored { // at once, so that a later failure loses nothing
-				if fileOf(b, section) == page {
-					current[o.title] = moveDisturbances(b, o.title, current[o.title])
+				if report.FileOf(b, section) == report.Page {
+					current[o.title] = report.MoveDisturbances(b, o.title, current[o.title])
 				}
-				storeSection(b, section, current.markdown(workloads)+fmt.Sprintf("\nEach row is the median of %d runs.\n", rounds(b)))
+				report.StoreSection(b, section, current.Markdown(titlesOf(workloads))+fmt.Sprintf("\nEach row is the median of %d runs.\n", rig.Rounds(b)))
 			}
 		})
 	}
-	fmt.Printf("\n%s", current.markdown(workloads))
+	fmt.Printf("\n%s", current.Markdown(titlesOf(workloads)))
 	if len(baseline) > 0 {
-		fmt.Printf("\nThe baseline, %s:\n\n%s", versionOf(b, baselineBinary), baseline.markdown(workloads))
+		fmt.Printf("\nThe baseline, %s:\n\n%s", rig.VersionOf(b, rig.BaselineBinary), baseline.Markdown(titlesOf(workloads)))
 	}
 }
 
+func titlesOf(workloads []overload) (titles []string) {
+	for _, o := range workloads {
+		titles = append(titles, o.title)
+	}
+	return titles
+}
+
 // measure runs the workload on one build. It does not return if the run fails.
-func (o overload) measure(b *testing.B, binary string) []result {
+func (o overload) measure(b *testing.B, binary string) []report.Result {
 	t := &trial{B: b, binary: binary}
 	syscall.Sync() // an earlier trial's writeback would stall this one's syncs
 	o.run(t)
@@ -77,61 +84,11 @@ func (o overload) measure(b *testing.B, binary string) []result {
 	return t.results
 }
 
-// medianResults returns each row from the run that has its median.
-func medianResults(runs [][]result) (medians []result) {
-	for row := range runs[0] {
-		var results []result
-		for _, run := range runs {
-			results = append(results, run[row])
-		}
-		slices.SortFunc(results, func(x, y result) int { return slices.Compare(numbersIn(x.value), numbersIn(y.value)) })
-		medians = append(medians, results[len(results)/2])
-	}
-	return medians
-}
-
-var decimal = regexp.MustCompile(`[0-9][0-9,]*(\.[0-9]+)?`)
-
-func numbersIn(text string) (numbers []float64) {
-	for _, digits := range decimal.FindAllString(text, -1) {
-		n, _ := strconv.ParseFloat(strings.ReplaceAll(digits, ",", ""), 64) // the expression matches numbers only
-		numbers = append(numbers, n)
-	}
-	return numbers
-}
-
 const overloadSection = "overload"
 
-// overloadResults are the results of one build, by the workload's title.
-type overloadResults map[string][]result
-
-// readOverloads returns the results in a section of the page.
-func readOverloads(text, section string) overloadResults {
-	results := overloadResults{}
-	for _, w := range readTables(text) {
-		if w.name != section || len(w.rows) == 0 {
-			continue
-		}
-		title := ""
-		for _, cells := range w.rows[1:] {
-			if len(cells) == 3 { // only a workload's first row names it
-				title, cells = cells[0], cells[1:]
-			}
-			results[title] = append(results[title], result{cells[0], cells[1]})
-		}
+func TestAPartialRunKeepsTheOtherOverloads(t *testing.T) {
+	text := rig.ReadFile(t, report.Page)
+	if got := report.ReadOverloads(text, overloadSection).Markdown(titlesOf(overloads)); !strings.Contains(text, got) {
+		t.Errorf("got\n%s\nwant the table that is in the page", got)
 	}
-	return results
-}
-
-func (r overloadResults) markdown(workloads []overload) string {
-	var b strings.Builder
-	b.WriteString("| Workload | Measurement | Result |\n|---|---|---|\n")
-	for _, o := range workloads {
-		title := o.title
-		for _, row := range r[o.title] {
-			fmt.Fprintf(&b, "| %s | %s | %s |\n", title, row.label, row.value)
-			title = ""
-		}
-	}
-	return b.String()
 }

@@ -1,78 +1,63 @@
 package peers
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"testing"
 
-	"github.com/pushd/pushd/protocol/client"
+	"github.com/pushd/pushd/integration/peers/internal/cluster"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 )
 
 // trial is one run of an overload on one build.
 type trial struct {
 	*testing.B
 	binary  string
-	secure  *security // if set before the nodes start, they require TLS and tokens
-	zones   zones     // the same for their delays
-	nodes   []*agent  // all that were started, including those that have been killed
-	results []result
+	secure  *peer.Security // if set before the nodes start, they require TLS and tokens
+	zones   proc.Zones     // the same for their delays
+	nodes   []*peer.Agent  // all that were started, including those that have been killed
+	results []report.Result
 }
 
-// result is a cell of the table, with its row's label.
-type result struct{ label, value string }
-
 // scaled applies PUSHD_PERCENT to a size.
-func (t *trial) scaled(n int) int { return scaled(t.B, n) }
+func (t *trial) scaled(n int) int { return rig.Scaled(t.B, n) }
 
 // report adds a result, such as "time per read" and "46 ms".
 func (t *trial) report(label, format string, args ...any) {
-	t.results = append(t.results, result{label, fmt.Sprintf(format, args...)})
+	t.results = append(t.results, report.Result{Label: label, Value: fmt.Sprintf(format, args...)})
 }
 
 // start runs a node and waits until it is ready. It joins a running node of the trial, if there is one.
-func (t *trial) start(o agentOptions) *agent {
+func (t *trial) start(o peer.AgentOptions) *peer.Agent {
 	t.Helper()
-	if i := slices.IndexFunc(t.nodes, (*agent).isRunning); i >= 0 {
-		o.join = t.nodes[i].gossip
+	if i := slices.IndexFunc(t.nodes, (*peer.Agent).IsRunning); i >= 0 {
+		o.Join = t.nodes[i].Gossip
 	}
-	if o.name == "" {
-		o.name = fmt.Sprint("n", len(t.nodes)+1)
+	if o.Name == "" {
+		o.Name = fmt.Sprint("n", len(t.nodes)+1)
 	}
-	o.secure, o.zones = t.secure, t.zones
-	a := startAgent(t.B, t.binary, o)
+	o.Secure, o.Zones = t.secure, t.zones
+	a := peer.StartAgent(t.B, t.binary, o)
 	t.nodes = append(t.nodes, a)
 	return a
 }
 
 // startThree runs three nodes, and waits until they have their replicas and their share of the leaders.
-func (t *trial) startThree(o agentOptions) []*agent {
+func (t *trial) startThree(o peer.AgentOptions) []*peer.Agent {
 	t.Helper()
-	nodes := []*agent{t.start(o), t.start(o), t.start(o)}
-	admin := nodes[0].client(t.B).Admin()
-	wait(t.B, "three replicas of each partition", func() error { return replicated(t.Context(), admin) })
-	wait(t.B, "evenly spread leaders", func() error { return evenlyLed(t.Context(), admin) })
+	nodes := []*peer.Agent{t.start(o), t.start(o), t.start(o)}
+	admin := nodes[0].Client(t.B).Admin()
+	rig.Wait(t.B, "three replicas of each partition", func() error { return cluster.Replicated(t.Context(), admin) })
+	rig.Wait(t.B, "evenly spread leaders", func() error { return cluster.EvenlyLed(t.Context(), admin) })
 	return nodes
 }
 
-// evenlyLed returns nil once no planned transfer of leadership is left, which would count as an election.
-func evenlyLed(ctx context.Context, admin *client.Admin) error {
-	s, err := admin.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	led := map[string]int{}
-	for _, p := range s.Partitions {
-		if led[p.Leader]++; p.Leader == "" || led[p.Leader] > (len(s.Partitions)+2)/3 {
-			return fmt.Errorf("partition %d is led by %q", p.ID, p.Leader)
-		}
-	}
-	return nil
-}
-
 // measure runs a workload beside other users of the given nodes, and reports their p99 and the elections.
-func (t *trial) measure(at []*agent, workload func()) {
+func (t *trial) measure(at []*peer.Agent, workload func()) {
 	t.Helper()
 	before := t.elections()
 	took := t.beside(at, workload)
@@ -85,12 +70,12 @@ func (t *trial) measure(at []*agent, workload func()) {
 }
 
 // elections returns how many each running node has won.
-func (t *trial) elections() map[*agent]int {
+func (t *trial) elections() map[*peer.Agent]int {
 	t.Helper()
-	won := map[*agent]int{}
+	won := map[*peer.Agent]int{}
 	for _, a := range t.nodes {
-		if a.isRunning() {
-			won[a] = int(a.metric(t.B, "pushd_leader_changes_total"))
+		if a.IsRunning() {
+			won[a] = int(a.Metric(t.B, "pushd_leader_changes_total"))
 		}
 	}
 	return won

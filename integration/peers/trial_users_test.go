@@ -9,6 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushd/pushd/integration/peers/internal/crowd"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol/client"
 )
 
@@ -25,27 +30,27 @@ type otherUsers struct {
 
 	mu       sync.Mutex
 	due      map[int]time.Time // of the events that have not arrived, by number
-	took     latencies
+	took     rig.Latencies
 	measured atomic.Bool // false during the warm-up
 }
 
 // beside runs a workload, and returns the latencies of other users meanwhile. Each runs from when the event was due to
 // when it was received, so a stalled publisher hides nothing. An event that never arrives counts with its final age.
-func (t *trial) beside(at []*agent, workload func()) (others tail) {
+func (t *trial) beside(at []*peer.Agent, workload func()) (others report.Tail) {
 	t.Helper()
-	u := &otherUsers{run: numbered.Add(1), due: map[int]time.Time{}}
+	u := &otherUsers{run: crowd.Numbered.Add(1), due: map[int]time.Time{}}
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
 	for i, a := range at {
-		c := a.client(t.B)
+		c := a.Client(t.B)
 		options := client.SubscribeOptions{Transport: client.WebSocket}
 		for topic := range otherTopics {
 			options.Topics = append(options.Topics, u.topic(i, topic))
 		}
 		sub, err := c.Subscribe(ctx, options)
-		must(t.B, err)
+		rig.Must(t.B, err)
 		wg.Go(func() { u.receive(ctx, sub) })
 		p := c.Publisher()
 		defer p.Close()
@@ -56,14 +61,14 @@ func (t *trial) beside(at []*agent, workload func()) (others tail) {
 	wg.Go(func() { u.publish(ctx, publishing.Done(), &wg) })
 	time.Sleep(time.Second) // connects the publishers and creates the topics
 	u.measured.Store(true)
-	var nodes []*process
+	var nodes []*proc.Process
 	for _, a := range at {
-		nodes = append(nodes, a.process)
+		nodes = append(nodes, a.Process)
 	}
-	others.noise.watch(t.B, filepath.Dir(at[0].dataDir), nodes, workload)
+	others.Noise.Watch(t.B, filepath.Dir(at[0].DataDir), nodes, workload)
 	stop()
-	others.took = u.finish()
-	if len(others.took) == 0 {
+	others.Took = u.finish()
+	if len(others.Took) == 0 {
 		t.Fatal("the workload ended before other users had published")
 	}
 	return others
@@ -109,7 +114,7 @@ func (u *otherUsers) receive(ctx context.Context, sub *client.Subscription) {
 }
 
 // finish waits for the events in flight.
-func (u *otherUsers) finish() latencies {
+func (u *otherUsers) finish() rig.Latencies {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for began := time.Now(); len(u.due) > 0 && time.Since(began) < otherGrace; {

@@ -20,6 +20,11 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushd/pushd/integration/peers/internal/crowd"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 )
 
 const (
@@ -31,7 +36,7 @@ const (
 // endpoints is a process that serves HTTPS and HTTP/2 for many hosts in 127.1.0.0/16.
 type endpoints struct {
 	b             *testing.B
-	authority     certificate
+	authority     rig.Certificate
 	port, control string
 }
 
@@ -40,12 +45,12 @@ type arrival struct{ Due, At time.Time }
 
 func startEndpoints(b *testing.B) *endpoints {
 	b.Helper()
-	e := &endpoints{b: b, authority: newAuthority(b)}
-	p := startProcess(b, []string{childVariable + "=endpoints", certVariable + "=" + e.authority.cert, keyVariable + "=" + e.authority.key}, os.Args[0])
-	var addrs childAddrs
-	must(b, json.NewDecoder(p.stdout).Decode(&addrs))
+	e := &endpoints{b: b, authority: rig.NewAuthority(b)}
+	p := proc.Start(b, []string{proc.ChildVariable + "=endpoints", peer.CertVariable + "=" + e.authority.Cert, peer.KeyVariable + "=" + e.authority.Key}, os.Args[0])
+	var addrs proc.ChildAddrs
+	rig.Must(b, json.NewDecoder(p.Stdout).Decode(&addrs))
 	_, port, err := net.SplitHostPort(addrs.Clients)
-	must(b, err)
+	rig.Must(b, err)
 	e.port, e.control = port, "http://"+addrs.Publish
 	return e
 }
@@ -65,7 +70,7 @@ func (e *endpoints) await(n int) (list []arrival) {
 	e.b.Helper()
 	for last := time.Now(); len(list) < n; time.Sleep(100 * time.Millisecond) {
 		var more []arrival
-		if err := getJSON(e.control, &more); err != nil || time.Since(last) > patience {
+		if err := rig.GetJSON(e.control, &more); err != nil || time.Since(last) > crowd.Patience {
 			e.b.Fatalf("%d of %d requests have arrived; error: %v", len(list), n, err)
 		}
 		if len(more) > 0 {
@@ -109,18 +114,18 @@ func (l *arrivalLog) take(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(list)
 }
 
-func serveEndpoints() (childAddrs, error) {
+func serveEndpoints() (proc.ChildAddrs, error) {
 	secure, secureErr := endpointsTLS()
 	hosts, hostsErr := listenOnAllOfLoopback()
 	control, controlErr := net.Listen("tcp", "127.0.0.1:0")
 	if err := errors.Join(secureErr, hostsErr, controlErr); err != nil {
-		return childAddrs{}, err
+		return proc.ChildAddrs{}, err
 	}
 	log := &arrivalLog{}
 	server := &http.Server{Handler: http.HandlerFunc(log.receive), TLSConfig: secure}
 	go func() { _ = server.ServeTLS(hosts, "", "") }()
 	go func() { _ = http.Serve(control, http.HandlerFunc(log.take)) }()
-	return childAddrs{Clients: hosts.Addr().String(), Publish: control.Addr().String()}, nil
+	return proc.ChildAddrs{Clients: hosts.Addr().String(), Publish: control.Addr().String()}, nil
 }
 
 // listenOnAllOfLoopback accepts connections to any address of the loopback device, and from no other device.
@@ -135,7 +140,7 @@ func listenOnAllOfLoopback() (net.Listener, error) {
 
 // endpointsTLS issues the hosts' certificates. They have their authority's key.
 func endpointsTLS() (*tls.Config, error) {
-	authority, err := tls.LoadX509KeyPair(os.Getenv(certVariable), os.Getenv(keyVariable))
+	authority, err := tls.LoadX509KeyPair(os.Getenv(peer.CertVariable), os.Getenv(peer.KeyVariable))
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,11 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 )
 
 const webhookIsolationSection = "webhooks-isolation"
@@ -33,7 +38,7 @@ func runSlowEndpoints(t *trial) {
 	p, began, healthy := newBulkPublisher(t, node, hosts), time.Now(), 0
 	var (
 		wg    sync.WaitGroup
-		tails [2]tail
+		tails [2]report.Tail
 	)
 	publish := func(i int) {
 		due := began.Add(time.Duration(i) * interval)
@@ -49,7 +54,7 @@ func runSlowEndpoints(t *trial) {
 	}
 	perPhase := int(phase / interval)
 	for n := range tails {
-		tails[n].noise.watch(t.B, t.TempDir(), []*process{node.process}, func() {
+		tails[n].Noise.Watch(t.B, t.TempDir(), []*proc.Process{node.Process}, func() {
 			for i := range perPhase {
 				publish(n*perPhase + i)
 			}
@@ -58,7 +63,7 @@ func runSlowEndpoints(t *trial) {
 	wg.Wait()
 	for _, a := range to.await(healthy) {
 		in := &tails[a.Due.Sub(began)/phase]
-		in.took = append(in.took, a.At.Sub(a.Due))
+		in.Took = append(in.Took, a.At.Sub(a.Due))
 	}
 	t.report("healthy endpoints' p99 in the first 10 s", "%s", tails[0])
 	t.report("the same in the next 10 s", "%s", tails[1])
@@ -70,17 +75,17 @@ func runWebhookBurst(t *trial) {
 	node := t.start(to.agentOptions())
 	to.register(node, hosts, func(int) time.Duration { return 0 })
 	time.Sleep(settling)
-	before := node.clock(t.B)
+	before := node.Clock(t.B)
 	time.Sleep(idling)
-	t.report("CPU while all are idle", "%s%% of a core", figure(100*(node.clock(t.B)-before).Seconds()/idling.Seconds()))
+	t.report("CPU while all are idle", "%s%% of a core", report.Figure(100*(node.Clock(t.B)-before).Seconds()/idling.Seconds()))
 
-	others := t.beside([]*agent{node}, func() {
+	others := t.beside([]*peer.Agent{node}, func() {
 		began := time.Now()
 		publishToHosts(t, hosts, hosts)
-		t.report("a burst of one event each, over new connections", "%s s", figure(to.await(hosts)[hosts-1].At.Sub(began).Seconds()))
+		t.report("a burst of one event each, over new connections", "%s s", report.Figure(to.await(hosts)[hosts-1].At.Sub(began).Seconds()))
 	})
 	t.report("other users' p99 meanwhile", "%s", others)
-	files, err := node.openFiles()
-	must(t.B, err)
-	t.report("open files and memory afterwards", "%s; %d MiB", thousands(files), node.proportionalBytes(t.B)>>20)
+	files, err := node.OpenFiles()
+	rig.Must(t.B, err)
+	t.report("open files and memory afterwards", "%s; %d MiB", report.Thousands(files), node.ProportionalBytes(t.B)>>20)
 }

@@ -11,6 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/peers/internal/crowd"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -33,57 +38,57 @@ var webhookLoads = []webhookLoad{
 type sender struct {
 	name      string
 	to        *endpoints
-	processes []*process
+	processes []*proc.Process
 	send      func(events int) // to the hosts in turn
 }
 
 // BenchmarkWebhookRate compares webhooks with a plain Go client, which stores and signs nothing.
 func BenchmarkWebhookRate(b *testing.B) {
-	rate, cpu := newTable("webhooks-rate", "Webhook deliveries per second"), newTable("webhooks-cpu", "µs of CPU per webhook delivery")
-	rate.more = true
+	rate, cpu := report.NewTable("webhooks-rate", "Webhook deliveries per second"), report.NewTable("webhooks-cpu", "µs of CPU per webhook delivery")
+	rate.More = true
 	for _, l := range webhookLoads {
 		b.Run(l.id, func(b *testing.B) {
-			l.hosts, l.events = scaled(b, l.hosts), scaled(b, l.events)
-			senders := append(perBuild(func(v build) sender { return l.pushd(b, v) }), l.plainClient(b))
+			l.hosts, l.events = rig.Scaled(b, l.hosts), rig.Scaled(b, l.events)
+			senders := append(rig.PerBuild(func(v rig.Build) sender { return l.pushd(b, v) }), l.plainClient(b))
 			for _, s := range senders {
 				s.measure(b, l.hosts) // opens the connections
 			}
-			for round := range rounds(b) {
-				for _, s := range inTurn(round, senders) {
+			for round := range rig.Rounds(b) {
+				for _, s := range rig.InTurn(round, senders) {
 					took, used := s.measure(b, l.events)
-					rate.add(l.name, s.name, float64(l.events)/took.Seconds())
+					rate.Add(l.name, s.name, float64(l.events)/took.Seconds())
 					if l.delay == 0 { // otherwise the nodes mostly idle
-						cpu.add(l.name, s.name, microseconds(used, l.events))
+						cpu.Add(l.name, s.name, rig.Microseconds(used, l.events))
 					}
 				}
 			}
 		})
 	}
-	if b.Failed() || len(rate.loads) < len(webhookLoads) {
-		fmt.Printf("\n%s", rate.markdown())
+	if b.Failed() || len(rate.Loads) < len(webhookLoads) {
+		fmt.Printf("\n%s", rate.Markdown())
 		return
 	}
-	rate.write(b)
-	cpu.write(b)
+	rate.Write(b)
+	cpu.Write(b)
 }
 
 func (s sender) measure(b *testing.B, events int) (took, cpu time.Duration) {
 	b.Helper()
 	for _, p := range s.processes {
-		cpu -= p.clock(b)
+		cpu -= p.Clock(b)
 	}
 	began := time.Now()
 	s.send(events)
 	took = s.to.await(events)[events-1].At.Sub(began)
 	for _, p := range s.processes {
-		cpu += p.clock(b)
+		cpu += p.Clock(b)
 	}
 	return took, cpu
 }
 
-func (l webhookLoad) pushd(b *testing.B, v build) sender {
+func (l webhookLoad) pushd(b *testing.B, v rig.Build) sender {
 	b.Helper()
-	t, s := &trial{B: b, binary: v.binary}, sender{name: v.name(), to: startEndpoints(b)}
+	t, s := &trial{B: b, binary: v.Binary}, sender{name: v.Name(), to: startEndpoints(b)}
 	options := s.to.agentOptions("--max-connections", "100") // leaves nearly half of the descriptors to the endpoints
 	if l.threeNodes {
 		t.startThree(options)
@@ -91,7 +96,7 @@ func (l webhookLoad) pushd(b *testing.B, v build) sender {
 		t.start(options)
 	}
 	for _, a := range t.nodes {
-		s.processes = append(s.processes, a.process)
+		s.processes = append(s.processes, a.Process)
 	}
 	s.to.register(t.nodes[0], l.hosts, func(int) time.Duration { return l.delay })
 	s.send = func(events int) { publishToHosts(t, l.hosts, events) }
@@ -100,15 +105,15 @@ func (l webhookLoad) pushd(b *testing.B, v build) sender {
 
 func (l webhookLoad) plainClient(b *testing.B) sender {
 	b.Helper()
-	self := &process{cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}}
-	s := sender{name: "plain Go client", to: startEndpoints(b), processes: []*process{self}}
+	self := &proc.Process{Cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}}
+	s := sender{name: "plain Go client", to: startEndpoints(b), processes: []*proc.Process{self}}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(readFile(b, s.to.authority.cert)))
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}, Timeout: patience}
+	roots.AppendCertsFromPEM([]byte(rig.ReadFile(b, s.to.authority.Cert)))
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}, Timeout: crowd.Patience}
 	b.Cleanup(client.CloseIdleConnections)
 	s.send = func(events int) {
 		body := stampedPayload(time.Now())
-		inParallel(b, events, l.inFlight, func(i int) error {
+		rig.InParallel(b, events, l.inFlight, func(i int) error {
 			resp, err := client.Post(s.to.url(i%l.hosts, l.delay), "text/plain", strings.NewReader(body))
 			if err != nil {
 				return err
@@ -120,15 +125,15 @@ func (l webhookLoad) plainClient(b *testing.B) sender {
 }
 
 // agentOptions are those of a node that may send to the endpoints.
-func (e *endpoints) agentOptions(flags ...string) agentOptions {
-	return agentOptions{flags: append(flags, "--webhook-allow-host", "127.1.0.0/16", "--webhook-no-verify", "--webhook-ca-file", e.authority.cert)}
+func (e *endpoints) agentOptions(flags ...string) peer.AgentOptions {
+	return peer.AgentOptions{Flags: append(flags, "--webhook-allow-host", "127.1.0.0/16", "--webhook-no-verify", "--webhook-ca-file", e.authority.Cert)}
 }
 
 // register creates a webhook for each of the first hosts, whose topic is the host's itemTopic.
-func (e *endpoints) register(at *agent, hosts int, delay func(host int) time.Duration) {
+func (e *endpoints) register(at *peer.Agent, hosts int, delay func(host int) time.Duration) {
 	e.b.Helper()
-	admin, began := at.client(e.b).Admin(), time.Now()
-	inParallel(e.b, hosts, 64, func(host int) error {
+	admin, began := at.Client(e.b).Admin(), time.Now()
+	rig.InParallel(e.b, hosts, 64, func(host int) error {
 		_, err := admin.AddWebhook(e.b.Context(), protocol.WebhookSpec{URL: e.url(host, delay(host)), Topics: []string{itemTopic(host)}})
 		return err
 	})
@@ -142,6 +147,6 @@ func publishToHosts(t *trial, hosts, events int) {
 	p := newBulkPublisher(t, t.nodes[0], hosts)
 	defer p.http.CloseIdleConnections()
 	for first := 0; first < events; first += batch {
-		must(t.B, p.publish(first, min(batch, events-first), stampedPayload(time.Now())))
+		rig.Must(t.B, p.publish(first, min(batch, events-first), stampedPayload(time.Now())))
 	}
 }

@@ -11,6 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/integration/peers/internal/cluster"
+	"github.com/pushd/pushd/integration/peers/internal/disks"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -29,22 +35,22 @@ const (
 // agingCluster is three nodes with 12 partitions, each on a metered disk.
 type agingCluster struct {
 	b      *testing.B
-	nodes  []*agent
-	disks  []*meteredDisk
+	nodes  []*peer.Agent
+	disks  []*disks.Metered
 	client *client.Client // of all nodes
 }
 
 // measureAging runs two loads on a cluster for an hour, deletes a topic every 10 seconds, and kills a node in the
 // middle of each five minutes. It fails unless a subscriber gets each event once, and every node has the lasting ones.
 func measureAging(b *testing.B) {
-	defer letHalt()()
+	defer proc.LetHalt()()
 	c, work := startAgingCluster(b), background{b: b}
 	defer work.stop()
 	store, loads := pushdStore{c.client}, []writeLoad{topicPerUser, topicPerAnswer}
 	stored, received := make([]atomic.Int64, len(loads)), make([]atomic.Int64, len(loads))
 	var filled atomic.Int64
-	must(b, store.keep(b.Context(), accounts))
-	must(b, storedAccounts.run(b.Context(), store, &filled, func() bool { return filled.Load() >= agingAccounts }))
+	rig.Must(b, store.keep(b.Context(), accounts))
+	rig.Must(b, storedAccounts.run(b.Context(), store, &filled, func() bool { return filled.Load() >= agingAccounts }))
 	work.start(func(stop func() bool) error { return deleteAccounts(b.Context(), retryingStore{store}, stop) })
 	for i, l := range loads {
 		l.rate = agingRate
@@ -61,13 +67,13 @@ func measureAging(b *testing.B) {
 	}
 	work.stop()
 	for i, l := range loads {
-		wait(b, "the events of "+l.name, func() error { return wantCount(received[i].Load(), stored[i].Load()) })
+		rig.Wait(b, "the events of "+l.name, func() error { return wantCount(received[i].Load(), stored[i].Load()) })
 	}
 	c.wantLasting(int(stored[1].Load()))
 	if !b.Failed() {
 		heads := []string{"Minutes", "events per second", "bytes written per byte of payload", "MiB of lasting events", "peak MiB on disk", "peak MiB of live heap", "peak MiB resident"}
-		footer := fmt.Sprintf("\nPer node. One run, in which all %s events arrived once.\n", thousands(int(stored[0].Load()+stored[1].Load())))
-		writeSection(b, agingSection, markdownTable(heads, rows)+footer)
+		footer := fmt.Sprintf("\nPer node. One run, in which all %s events arrived once.\n", report.Thousands(int(stored[0].Load()+stored[1].Load())))
+		report.WriteSection(b, agingSection, report.MarkdownTable(heads, rows)+footer)
 	}
 }
 
@@ -98,42 +104,23 @@ func wantCount(got, want int64) error {
 
 func startAgingCluster(b *testing.B) *agingCluster {
 	c := &agingCluster{b: b}
-	c.nodes, c.client = startThree(b, pushdBinary, func() agentOptions {
-		disk := newMeteredDisk(b, meteredGiB)
+	c.nodes, c.client = cluster.StartThree(b, rig.PushdBinary, func() peer.AgentOptions {
+		disk := disks.NewMetered(b, meteredGiB)
 		c.disks = append(c.disks, disk)
-		return agentOptions{dataDir: filepath.Join(disk.dir, "data"), flags: []string{"--partitions", "12"}}
+		return peer.AgentOptions{DataDir: filepath.Join(disk.Dir, "data"), Flags: []string{"--partitions", "12"}}
 	})
 	return c
-}
-
-// startThree starts a cluster, and returns a client of all its nodes that outlasts slow elections.
-func startThree(b *testing.B, binary string, options func() agentOptions) (nodes []*agent, all *client.Client) {
-	var servers []string
-	for i := range 3 {
-		o := options()
-		o.name, o.env = fmt.Sprint("n", i+1), append(o.env, defaultCollector)
-		if i > 0 {
-			o.join = nodes[0].gossip
-		}
-		node := startAgent(b, binary, o)
-		nodes, servers = append(nodes, node), append(servers, "http://"+node.addr)
-	}
-	all, err := client.New(client.Options{Servers: servers, MaxWait: 3 * time.Minute})
-	must(b, err)
-	b.Cleanup(all.Close)
-	wait(b, "three replicas of each partition", func() error { return replicated(b.Context(), all.Admin()) })
-	return nodes, all
 }
 
 // follow sets the retention of a load, and counts its events until the benchmark ends. A gap or a repeat fails that.
 func (c *agingCluster) follow(l writeLoad, received *atomic.Int64) {
 	var patterns []string
 	for _, k := range l.kept {
-		must(c.b, pushdStore{c.client}.keep(c.b.Context(), k))
+		rig.Must(c.b, pushdStore{c.client}.keep(c.b.Context(), k))
 		patterns = append(patterns, k.prefix+".*")
 	}
 	sub, err := c.client.Subscribe(c.b.Context(), client.SubscribeOptions{Topics: patterns, After: "earliest"})
-	must(c.b, err)
+	rig.Must(c.b, err)
 	reading := background{b: c.b}
 	c.b.Cleanup(reading.stop)
 	reading.startUntilEnd(func() error {
@@ -166,25 +153,25 @@ func countOnce(ctx context.Context, sub *client.Subscription, received *atomic.I
 func (c *agingCluster) measurePeriod(period int, stored func() (events, payload int64)) []string {
 	written := func() (sum int64) {
 		for _, disk := range c.disks {
-			sum += disk.written()
+			sum += disk.Written()
 		}
 		return sum
 	}
 	began, writtenBefore, minutes := time.Now(), written(), int(agingPeriod.Minutes())
 	eventsBefore, payloadBefore := stored()
 	var used, live, resident float64
-	tick := time.NewTicker(time.Duration(scaled(c.b, int(agingPeriod/agingSamples))))
+	tick := time.NewTicker(time.Duration(rig.Scaled(c.b, int(agingPeriod/agingSamples))))
 	defer tick.Stop()
 	for sample := 1; sample <= agingSamples; sample++ {
 		<-tick.C
 		for i, node := range c.nodes {
-			used, resident = max(used, float64(c.disks[i].used())/mebibyte), max(resident, node.statusMiB(c.b, "VmRSS"))
+			used, resident = max(used, float64(c.disks[i].Used())/proc.MiB), max(resident, node.StatusMiB(c.b, "VmRSS"))
 			if sample%(agingSamples/agingDetails) == 0 {
-				live = max(live, node.printUsage(c.b, period*minutes+sample*minutes/agingSamples))
+				live = max(live, node.PrintUsage(c.b, period*minutes+sample*minutes/agingSamples))
 			}
 		}
 		if sample == agingSamples/2 {
-			c.nodes[period%len(c.nodes)].restart(c.b)
+			c.nodes[period%len(c.nodes)].Restart(c.b)
 		}
 	}
 	events, payload := stored()
@@ -192,7 +179,7 @@ func (c *agingCluster) measurePeriod(period int, stored func() (events, payload 
 	perByte := float64(written()-writtenBefore) / float64(payload-payloadBefore) / float64(len(c.nodes))
 	return []string{
 		fmt.Sprintf("%d–%d", period*minutes, (period+1)*minutes),
-		figure(rate), figure(perByte), figure(c.lastingMiB()), figure(used), figure(live), figure(resident),
+		report.Figure(rate), report.Figure(perByte), report.Figure(c.lastingMiB()), report.Figure(used), report.Figure(live), report.Figure(resident),
 	}
 }
 
@@ -201,12 +188,12 @@ func (c *agingCluster) lastingMiB() (sum float64) {
 	const topicsOfEach = 1000
 	for _, k := range []keptAs{lasting, accounts} {
 		var list protocol.TopicList
-		wait(c.b, "the topics of "+k.prefix, func() (err error) {
+		rig.Wait(c.b, "the topics of "+k.prefix, func() (err error) {
 			list, err = c.client.Admin().Topics(c.b.Context(), k.prefix+".", "", topicsOfEach)
 			return err
 		})
 		for _, topic := range list.Topics {
-			sum += float64(topic.Bytes) / mebibyte
+			sum += float64(topic.Bytes) / proc.MiB
 		}
 	}
 	return sum
@@ -216,8 +203,8 @@ func (c *agingCluster) lastingMiB() (sum float64) {
 func (c *agingCluster) wantLasting(n int) {
 	want := int64((n + lastingEvery - 1) / lastingEvery)
 	for _, node := range c.nodes {
-		reader := node.client(c.b)
-		wait(c.b, "the lasting events of "+node.name, func() error {
+		reader := node.Client(c.b)
+		rig.Wait(c.b, "the lasting events of "+node.Name, func() error {
 			var got int64
 			for page := (client.Page{Cursor: "earliest"}); !page.UpToDate; got += int64(len(page.Events)) {
 				var err error

@@ -2,11 +2,13 @@ package peers
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/pushd/pushd/integration/peers/internal/report"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 )
 
 const (
@@ -62,7 +64,7 @@ func (w *background) stop() {
 
 // pause waits for a duration that PUSHD_PERCENT scales, and returns that.
 func pause(b *testing.B, d time.Duration) time.Duration {
-	d = time.Duration(scaled(b, int(d)))
+	d = time.Duration(rig.Scaled(b, int(d)))
 	<-time.After(d)
 	return d
 }
@@ -84,10 +86,10 @@ func measureDeletions(b *testing.B) {
 	l := storedAccounts
 	servers, loads := startMetered(b, l.kept), background{b: b}
 	defer loads.stop()
-	total := int64(scaled(b, storedEvents))
+	total := int64(rig.Scaled(b, storedEvents))
 	for _, s := range servers {
 		var stored atomic.Int64
-		must(b, l.run(b.Context(), s, &stored, func() bool { return stored.Load() >= total }))
+		rig.Must(b, l.run(b.Context(), s, &stored, func() bool { return stored.Load() >= total }))
 	}
 	for _, s := range servers {
 		loads.start(func(stop func() bool) error { return deleteAccounts(b.Context(), s, stop) })
@@ -103,7 +105,7 @@ func writeRates(b *testing.B, title string, servers []meteredServer, span time.D
 	type reading struct{ written, divisor float64 }
 	read := func() (all []reading) {
 		for i, s := range servers {
-			all = append(all, reading{float64(s.disk.written()), divisor(i)})
+			all = append(all, reading{float64(s.disk.Written()), divisor(i)})
 		}
 		return all
 	}
@@ -118,27 +120,15 @@ func writeRates(b *testing.B, title string, servers []meteredServer, span time.D
 			return (to[i].written - from[i].written) / (to[i].divisor - from[i].divisor)
 		}
 		fmt.Printf("%s, %s: %.2f, then %.2f; in all %.2f, with a divisor of %.0f; %d MiB on disk\n",
-			s.name, title, rate(first, middle), rate(middle, last), rate(first, last), last[i].divisor-first[i].divisor, s.disk.used()>>20)
+			s.name, title, rate(first, middle), rate(middle, last), rate(first, last), last[i].divisor-first[i].divisor, s.disk.Used()>>20)
 		switch s.name {
-		case pushdName:
-			row = append(row, figure(rate(first, last)), figure(rate(first, middle))+"; "+figure(rate(middle, last)))
-		case jetStreamDefault:
-			row = append(row, figure(rate(first, last)))
+		case rig.PushdName:
+			row = append(row, report.Figure(rate(first, last)), report.Figure(rate(first, middle))+"; "+report.Figure(rate(middle, last)))
+		case rig.JetStreamDefault:
+			row = append(row, report.Figure(rate(first, last)))
 		}
 	}
 	if !b.Failed() {
-		writeRow(b, writesSection, row)
+		report.WriteRow(b, writesSection, row)
 	}
-}
-
-// writeRow replaces the row of a table that has the same first cell, or adds it.
-func writeRow(b *testing.B, section string, row []string) {
-	b.Helper()
-	rows := rowsOf(b, fileOf(b, section), section)
-	if i := slices.IndexFunc(rows, func(old []string) bool { return old[0] == row[0] }); i >= 0 {
-		rows[i] = row
-	} else {
-		rows = append(rows, row)
-	}
-	writeSection(b, section, markdownTable(rows[0], rows[1:]))
 }

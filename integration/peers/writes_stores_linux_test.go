@@ -9,6 +9,10 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushd/pushd/integration/internal/ports"
+	"github.com/pushd/pushd/integration/peers/internal/disks"
+	"github.com/pushd/pushd/integration/peers/internal/peer"
+	"github.com/pushd/pushd/integration/peers/internal/proc"
+	"github.com/pushd/pushd/integration/peers/internal/rig"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
 )
@@ -27,24 +31,24 @@ type eventStore interface {
 type meteredServer struct {
 	eventStore
 	name string
-	disk *meteredDisk
+	disk *disks.Metered
 }
 
 // startMetered runs each build of pushd, and JetStream with its defaults.
 func startMetered(b *testing.B, kept []keptAs) []meteredServer {
 	b.Helper()
-	servers := perBuild(func(v build) meteredServer {
-		disk := newMeteredDisk(b, meteredGiB)
-		node := startAgent(b, v.binary, agentOptions{name: "n1", dataDir: filepath.Join(disk.dir, "data")})
-		return meteredServer{pushdStore{node.client(b)}, v.name(), disk}
+	servers := rig.PerBuild(func(v rig.Build) meteredServer {
+		disk := disks.NewMetered(b, meteredGiB)
+		node := peer.StartAgent(b, v.Binary, peer.AgentOptions{Name: "n1", DataDir: filepath.Join(disk.Dir, "data")})
+		return meteredServer{pushdStore{node.Client(b)}, v.Name(), disk}
 	})
-	disk := newMeteredDisk(b, meteredGiB)
-	node := jetStreamNode{Name: "n1", Dir: disk.dir, Client: ports.TempAddr(b)}
-	node.start(b, loopback)
-	servers = append(servers, meteredServer{jetStreamStore{connectJetStream(b, node.Client)}, jetStreamDefault, disk})
+	disk := disks.NewMetered(b, meteredGiB)
+	node := peer.JetStreamNode{Name: "n1", Dir: disk.Dir, Client: ports.TempAddr(b)}
+	node.Start(b, proc.Loopback)
+	servers = append(servers, meteredServer{jetStreamStore{peer.ConnectJetStream(b, node.Client)}, rig.JetStreamDefault, disk})
 	for _, s := range servers {
 		for _, k := range kept {
-			must(b, s.keep(b.Context(), k))
+			rig.Must(b, s.keep(b.Context(), k))
 		}
 	}
 	return servers
