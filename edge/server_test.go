@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/retention"
 	"github.com/pushd/pushd/protocol/wire"
 )
 
@@ -80,6 +81,18 @@ func (m memoryPolicies) Get(_ context.Context, pattern string) (protocol.Policy,
 func (m memoryPolicies) Put(_ context.Context, p protocol.Policy) error {
 	m[p.Pattern] = p
 	return nil
+}
+
+func (m memoryPolicies) Edit(ctx context.Context, e retention.Edit) (protocol.Policy, error) {
+	p, err := e.Resolve(nil, true)
+	if err != nil {
+		return p, err
+	}
+	return p, m.Put(ctx, p)
+}
+
+func (memoryPolicies) Preview(context.Context, []retention.Edit) (protocol.PolicyPreview, error) {
+	return protocol.PolicyPreview{}, nil
 }
 
 func (m memoryPolicies) Delete(_ context.Context, pattern string) error {

@@ -106,28 +106,6 @@ type TopicList struct {
 	Next   string      `json:"next,omitempty"`
 }
 
-// Policy says what is kept of the topics of a pattern.
-type Policy struct {
-	Pattern   string `json:"pattern,omitempty"`
-	MaxAge    string `json:"max_age,omitempty"` // a Go duration
-	MaxEvents uint64 `json:"max_events,omitempty"`
-	MaxBytes  uint64 `json:"max_bytes,omitempty"`
-	Presence  string `json:"presence,omitempty"` // off, on or log
-	// WhenFull says what MaxEvents and MaxBytes do to events that a consumer has not finished. "" means [WhenFullDrop].
-	WhenFull string `json:"when_full,omitempty"`
-}
-
-// The values of [Policy.WhenFull].
-const (
-	WhenFullDrop   = "drop"   // the oldest events are removed
-	WhenFullReject = "reject" // they are kept, and publishes get [BacklogFull]
-)
-
-// PolicyList is the answer to GET /v1/policies.
-type PolicyList struct {
-	Policies []Policy `json:"policies"`
-}
-
 // Ticket is the answer to POST /v1/tickets: it stands for a token in URLs of streams.
 type Ticket struct {
 	Ticket      string `json:"ticket"`

@@ -48,6 +48,9 @@ type SetReplicas struct {
 // PutPolicy sets the policy of a pattern.
 type PutPolicy struct {
 	Policy protocol.Policy `json:"Policy"`
+	// Replaces, unless nil, is the policy that the pattern must still have; the zero Policy stands for none. It waits for
+	// [Catalog.Upgraded].
+	Replaces *protocol.Policy `json:"Replaces,omitempty"`
 }
 
 // DeletePolicy removes the policy of a pattern.
@@ -119,11 +122,7 @@ func (c *Catalog) apply(e entry) error {
 		}
 		c.Partitions[e.SetReplicas.Partition] = e.SetReplicas.Replicas
 	case e.PutPolicy != nil:
-		c.dropPolicy(e.PutPolicy.Policy.Pattern) // this makes a new list
-		if len(c.Policies) >= maxPolicies {
-			return protocol.Conflict.Errorf("the limit of %d policies is reached", maxPolicies)
-		}
-		c.Policies = insertPolicy(c.Policies, e.PutPolicy.Policy)
+		return c.putPolicy(e.PutPolicy)
 	case e.DeletePolicy != nil:
 		c.dropPolicy(e.DeletePolicy.Pattern)
 	case e.BeginSplit != nil:

@@ -21,7 +21,7 @@ func (e *entry) version() int {
 	switch {
 	case e.WithoutWebhook != nil:
 		return 0
-	case e.Upgrade != nil, e.Create != nil && e.Create.Protocol != 0:
+	case e.Upgrade != nil, e.Create != nil && e.Create.Protocol != 0, e.PutPolicy != nil && e.PutPolicy.Replaces != nil:
 		return formatVersion
 	}
 	return previousVersion

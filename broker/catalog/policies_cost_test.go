@@ -13,7 +13,7 @@ func TestAPolicyChangeDoesNotRebuildTheTrie(t *testing.T) {
 	change := func() {
 		changes++
 		m.Apply(0, catalog.PutPolicy{Policy: protocol.Policy{Pattern: fmt.Sprintf("tenant.%d.**", changes)}}.Encode())
-		m.Current().LimitsOf("tenant.1.orders")
+		m.Current().Rule("tenant.1.orders")
 	}
 	few := testing.AllocsPerRun(10, change)
 	for changes < 500 {

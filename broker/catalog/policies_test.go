@@ -22,7 +22,7 @@ func TestTheTrieAndEditsAgreeWithThePolicyList(t *testing.T) {
 	}
 	m, copied := catalog.NewStateMachine(), &catalog.Catalog{}
 	for i := range uint64(500) {
-		m.Apply(0, catalog.PutPolicy{Policy: protocol.Policy{Pattern: name("a", "b", "*", "**"), MaxEvents: i}}.Encode())
+		m.Apply(0, catalog.PutPolicy{Policy: protocol.Policy{Pattern: name("a", "b", "*", "**"), MaxEvents: i % 2 * (1e6 + i)}}.Encode())
 		for range 3 {
 			m.Apply(0, catalog.DeletePolicy{Pattern: name("a", "b", "*", "**")}.Encode())
 		}
@@ -31,9 +31,21 @@ func TestTheTrieAndEditsAgreeWithThePolicyList(t *testing.T) {
 			t.Fatalf("edits gave %v, want %v", copied.Policies, c.Policies)
 		}
 		topic := name("a", "b", "c")
-		got, _ := c.Policy(topic)
-		if want, _ := (&catalog.Catalog{Policies: c.Policies}).Policy(topic); got != want {
+		got := c.RuleAs(topic, true)
+		if want := (&catalog.Catalog{Policies: c.Policies}).RuleAs(topic, true); got != want {
 			t.Fatalf("%s: got %+v, want %+v", topic, got, want)
+		}
+	}
+}
+
+func TestAPolicyReplacesOnlyTheOneThatItWasResolvedAgainst(t *testing.T) {
+	m := catalog.NewStateMachine()
+	none, first, second := protocol.Policy{}, protocol.Policy{Pattern: "a", MaxEvents: 1}, protocol.Policy{Pattern: "a", MaxEvents: 2}
+	for i, step := range []struct{ put, replaces, want protocol.Policy }{{first, none, first}, {second, none, first}, {second, first, second}, {second, first, second}} {
+		entry := catalog.PutPolicy{Policy: step.put, Replaces: &step.replaces}.Encode()
+		err, _ := m.Apply(uint64(i+1), entry).(error)
+		if got, _ := m.Current().Policy("a"); got != step.want || (err == nil) != (step.put == step.want) || !strings.HasPrefix(string(entry), `{"version":5,`) {
+			t.Errorf("%s: got %+v and %v, want %+v", entry, got, err, step.want)
 		}
 	}
 }
@@ -48,7 +60,7 @@ func BenchmarkPolicyLookup(b *testing.B) {
 		b.Run(fmt.Sprint(n, " policies"), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				c.LimitsOf("tenant.9.orders")
+				c.Rule("tenant.9.orders")
 			}
 		})
 	}

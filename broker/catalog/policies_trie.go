@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"strings"
 	"weak"
 
@@ -97,15 +98,19 @@ func (n *policyNode) with(pattern string, depth int, p *rankedPolicy) *policyNod
 	return &copied
 }
 
-func (t *policyTrie) find(topic string) (protocol.Policy, bool) {
-	if p := t.root.best(topic, !protocol.IsSystemTopic(topic), nil); p != nil {
-		return p.Policy, true
+// appendMatching appends the policies that match a topic, the most specific first.
+func (t *policyTrie) appendMatching(list []protocol.Policy, topic string) []protocol.Policy {
+	var buffer [8]*rankedPolicy
+	found := t.root.collect(topic, !protocol.IsSystemTopic(topic), buffer[:0])
+	slices.SortFunc(found, compareRanked)
+	for _, p := range found {
+		list = append(list, p.Policy)
 	}
-	return protocol.Policy{}, false
+	return list
 }
 
-// best returns the most specific of found and the policies that match the rest of a topic.
-func (n *policyNode) best(topic string, wildcards bool, found *rankedPolicy) *rankedPolicy {
+// collect appends the policies that match the rest of a topic.
+func (n *policyNode) collect(topic string, wildcards bool, found []*rankedPolicy) []*rankedPolicy {
 	if n == nil {
 		return found
 	}
@@ -118,17 +123,17 @@ func (n *policyNode) best(topic string, wildcards bool, found *rankedPolicy) *ra
 		switch {
 		case match == nil || i > 0 && !wildcards:
 		case more && text != "**":
-			found = match.next.best(rest, true, found)
-		case match.policy != nil && (found == nil || match.policy.precedes(found)):
-			found = match.policy
+			found = match.next.collect(rest, true, found)
+		case match.policy != nil:
+			found = append(found, match.policy)
 		}
 	}
 	return found
 }
 
-func (p *rankedPolicy) precedes(other *rankedPolicy) bool {
-	if p.rank > 0 && other.rank > 0 {
-		return p.rank < other.rank
+func compareRanked(a, b *rankedPolicy) int {
+	if a.rank > 0 && b.rank > 0 {
+		return a.rank - b.rank
 	}
-	return retention.Compare(p.Pattern, other.Pattern) < 0
+	return retention.Compare(a.Pattern, b.Pattern)
 }

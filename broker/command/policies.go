@@ -13,8 +13,8 @@ const (
 	maxPolicyFieldBytes = 16 << 20
 )
 
-// Rules say how a partition applies its policies. A leader logs only [CurrentRules]. The earlier ones remain so that an
-// old log replays as it ran. A partition never returns to earlier rules.
+// Rules say how a partition applies its policies. A leader logs [RulesWithTrims] until all nodes are upgraded, and then
+// [CurrentRules]. The earlier ones remain so that an old log replays as it ran. A partition never returns to earlier rules.
 type Rules uint8
 
 const (
@@ -26,9 +26,14 @@ const (
 	// RulesWithTrims make every webhook and consumer a holder. A held topic loses events only by a [Trim], or by a count
 	// or size limit that drops.
 	RulesWithTrims
+	// RulesWithInheritance take a topic's limits from retention.Decide, and not from retention.DecideAlone.
+	RulesWithInheritance
 
-	CurrentRules = RulesWithTrims
+	CurrentRules = RulesWithInheritance
 )
+
+// versionInheritance is the version of a change of policies with [RulesWithInheritance]. It has the layout of version 5.
+const versionInheritance = 13
 
 // PolicyChange updates a partition's copy of the catalog's policies.
 type PolicyChange struct {
@@ -43,7 +48,7 @@ type PolicyChange struct {
 // Encode returns the log entry. It carries no time, so a policy change never ages events.
 func (c *PolicyChange) Encode() []byte {
 	entry := c.Append(appendHead(nil, SetPolicies, 0))
-	entry[0] = [...]byte{RulesWithoutHolds: version, RulesWithoutTrims: version + versionHolds, RulesWithTrims: versionTrims}[c.Rules]
+	entry[0] = [...]byte{RulesWithoutHolds: version, RulesWithoutTrims: version + versionHolds, RulesWithTrims: versionTrims, RulesWithInheritance: versionInheritance}[c.Rules]
 	return entry
 }
 
@@ -67,6 +72,8 @@ func (c *PolicyChange) Append(dst []byte) []byte {
 // rulesOf returns the rules of a policy change by the version of its entry.
 func rulesOf(v byte) Rules {
 	switch {
+	case v >= versionInheritance:
+		return RulesWithInheritance
 	case v >= versionTrims:
 		return RulesWithTrims
 	case v > versionHolds:

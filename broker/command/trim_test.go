@@ -27,6 +27,17 @@ func TestVersion7KeepsItsBytes(t *testing.T) {
 	}
 }
 
+func TestVersion13KeepsItsBytes(t *testing.T) {
+	const entry = "\x0d\x0e\x00\x03\x09\x00\x00\x00"
+	change := PolicyChange{Sequence: 3, Revision: 9, Rules: RulesWithInheritance}
+	if got := string(change.Encode()); got != entry {
+		t.Errorf("got the change %q, want %q", got, entry)
+	}
+	if c, err := Decode([]byte(entry), nil); err != nil || !reflect.DeepEqual(c.Policies, change) {
+		t.Errorf("got %+v, %v, want %+v", c.Policies, err, change)
+	}
+}
+
 func FuzzTrim(f *testing.F) {
 	f.Add([]byte(trimEntry))
 	f.Add([]byte(changeEntry))

@@ -16,11 +16,11 @@ func TestPuttingBackTheReportedPolicyRemovesNothing(t *testing.T) {
 		age           time.Duration
 		stored, want  protocol.Policy // want omits the defaults
 	}{
-		"a small backlog":   {events: 5, want: protocol.Policy{WhenFull: reject}},
-		"a long one":        {events: many, want: protocol.Policy{WhenFull: reject}},
-		"a large one":       {events: 270, bytes: 250 << 10, want: protocol.Policy{WhenFull: reject, MaxBytes: 1 << 30}},
-		"an old one":        {events: 5, age: 2 * day, want: protocol.Policy{WhenFull: reject, MaxAge: "336h0m0s"}},
-		"a size that drops": {events: many, stored: protocol.Policy{MaxBytes: 1 << 25}, want: protocol.Policy{MaxBytes: 1 << 25, MaxEvents: retention.UnlimitedCount}},
+		"a small backlog":          {events: 5},
+		"a long one":               {events: many},
+		"a large one under reject": {events: 270, bytes: 250 << 10, stored: protocol.Policy{WhenFull: reject}, want: protocol.Policy{WhenFull: reject, MaxBytes: 1 << 30}},
+		"an old one":               {events: 5, age: 2 * day, want: protocol.Policy{MaxAge: "336h0m0s"}},
+		"a long one under drop":    {events: many, stored: protocol.Policy{WhenFull: protocol.WhenFullDrop}, want: protocol.Policy{WhenFull: protocol.WhenFullDrop, MaxEvents: retention.UnlimitedCount}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.bytes > 0 && testing.Short() {
@@ -39,7 +39,7 @@ func TestPuttingBackTheReportedPolicyRemovesNothing(t *testing.T) {
 				}
 				h.jumpTo(c.age)
 				info, err := h.broker.Topic(ctx, "a")
-				if want := retention.WithDefaults(c.want); err != nil || *info.Policy != want {
+				if want := retention.Decide("a", []protocol.Policy{c.want}).InForce(); err != nil || *info.Policy != want {
 					t.Fatalf("got %+v, %v, want %+v", info.Policy, err, want)
 				}
 				h.setPolicy(*info.Policy)

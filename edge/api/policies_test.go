@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/retention"
 )
 
 type policyStore struct {
@@ -16,13 +17,16 @@ type policyStore struct {
 	stored *protocol.Policy
 }
 
-func (*policyStore) List(context.Context) ([]protocol.Policy, error) {
-	return []protocol.Policy{{Pattern: "log.**", MaxAge: "720h", MaxEvents: 1e6, MaxBytes: 1e9}}, nil
+func (s *policyStore) Edit(_ context.Context, e retention.Edit) (protocol.Policy, error) {
+	p, err := e.Resolve([]protocol.Policy{{Pattern: "log.**", MaxAge: "720h", MaxEvents: 1e6, MaxBytes: 1e9}}, true)
+	if err == nil {
+		s.stored = &p
+	}
+	return p, err
 }
 
-func (s *policyStore) Put(_ context.Context, p protocol.Policy) error {
-	s.stored = &p
-	return nil
+func (*policyStore) Preview(_ context.Context, edits []retention.Edit) (protocol.PolicyPreview, error) {
+	return protocol.PolicyPreview{FirstTopic: fmt.Sprint(edits)}, nil
 }
 
 func call(routes []Route, r *http.Request) (string, error) {
@@ -59,6 +63,29 @@ func TestPolicyBodies(t *testing.T) {
 		body, err := call(PolicyRoutes(store), httptest.NewRequest(http.MethodPut, "/v1/policies/"+c.target, strings.NewReader(c.body)))
 		if got := fmt.Sprint(body, err); !strings.Contains(got, c.want) || (store.stored != nil) != c.stored {
 			t.Errorf("PUT %s %s: got %s and stored %v, want %s", c.target, c.body, got, store.stored, c.want)
+		}
+	}
+}
+
+func TestAPreviewIsNotAudited(t *testing.T) {
+	r := httptest.NewRequest(http.MethodPost, "/v1/policy-previews", nil)
+	if NewRoutes(PolicyRoutes(&policyStore{})).Find(r).Administers(r) {
+		t.Error("got a request that administers, want one that changes nothing")
+	}
+}
+
+func TestPreviewBodies(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"put":[{"pattern":"a","max_events":2}],"patch":[{"pattern":"b"}],"delete":["c"]}`: "[{{a  2   } 0} {{b     } 1} {{c     } 2}]",
+		`{}`:                         "1 to 10000 changes",
+		`null`:                       "1 to 10000 changes",
+		`{"put":[{"max_events":2}]}`: "bad_topic",
+		`{"put":[{"pattern":"a","max_evnts":2}]}`:  "max_evnts",
+		`{"put":[{"pattern":"a"}],"delete":["a"]}`: "two changes",
+	} {
+		response, err := call(PolicyRoutes(&policyStore{}), httptest.NewRequest(http.MethodPost, "/v1/policy-previews", strings.NewReader(body)))
+		if got := fmt.Sprint(response, err); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", body, got, want)
 		}
 	}
 }

@@ -35,6 +35,8 @@ type Route struct {
 	// Operation is what a POST does, for the list of rejections; "": they are not listed. On a route without POST, it
 	// is what a DELETE does.
 	Operation protocol.Operation
+	// ChangesNothing is set on a route that takes a POST only for the sake of its body.
+	ChangesNothing bool
 	// Source is set on a route that receives webhooks, whose rejections are listed for every method. It returns the
 	// name of a request's source, and its topic if the source exists.
 	Source func(r *http.Request) (name, topic string)
@@ -115,7 +117,7 @@ func (t *Route) Administers(r *http.Request) bool {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:
 		return false
 	}
-	return !t.Operates(r.Method)
+	return !t.Operates(r.Method) && !t.ChangesNothing
 }
 
 // Operates reports whether a method of this route is its [Route.Operation].

@@ -1,7 +1,7 @@
 // Topics: the list, their usage, and one topic with its events.
 import { api, ask, badge, button, bytes, count, facts, h, notify, number, put, repeat } from "./page.js";
 import { publish } from "./live.js";
-import { describeLimits, editPolicy } from "./policies.js";
+import { describeLimits, describeSource, editPolicy } from "./policies.js";
 import { scheduledSection } from "./scheduled.js";
 import { tailSection } from "./tailview.js";
 import { listTopics } from "./topiclist.js";
@@ -41,7 +41,7 @@ function describe(topic, info, load) {
     info && !topic.startsWith("$") && button("Delete…", () => remove(topic, info), { danger: true }));
   if (!info) return [links];
   return [facts([["Events", number(info.events)], ["Size", bytes(info.bytes)], ["Subscribers", number(info.readers)],
-    ["Partition", `${info.partition} (${info.leader || "no leader"})`], ["Retention", describeLimits(info.policy ?? {})],
+    ["Partition", `${info.partition} (${info.leader || "no leader"})`], ["Retention", `${describeLimits(info.policy)}, by ${describeSource(info.policy.pattern)}`],
     ["State", info.ended ? [badge("ended", "off"), " Publishes are rejected."] : ""]]), links];
 }
 

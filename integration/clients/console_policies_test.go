@@ -3,18 +3,11 @@
 package clients
 
 import (
-	"encoding/json"
-	"fmt"
-	"math/rand/v2"
 	"net/http"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/pushd/pushd/integration/internal/browser"
 	"github.com/pushd/pushd/integration/internal/harness"
-	"github.com/pushd/pushd/protocol"
-	"github.com/pushd/pushd/protocol/retention"
 )
 
 func (u *consoleUser) usesPolicies() {
@@ -31,9 +24,6 @@ func (u *consoleUser) usesPolicies() {
 	u.fills("Max events", "unlimited")
 	u.fills("Max size", "1GiB")
 	u.fills("Presence", "off")
-	u.asks(http.MethodPut, "/v1/consumers/auditor", `{"topics":["`+wide+`"]}`)
-	u.presses("Save", "Choose a mode under When full.")
-	u.asks(http.MethodDelete, "/v1/consumers/auditor", "")
 	u.fills("When full", "reject")
 	u.presses("Save", `max_age "soon"`)
 	u.fills("Max age", "30d")
@@ -42,10 +32,10 @@ func (u *consoleUser) usesPolicies() {
 	u.presses("Add policy…")
 	u.fills("Topic or pattern", narrow)
 	u.fills("Max age", "7d")
-	u.presses("Save", narrow+" 7d unlimited 1 GiB off reject")
+	u.presses("Save", narrow+" 7d not set not set off reject", "Saved "+narrow+": 7d, unlimited events, 1 GiB.")
 
 	u.cancels("Edit "+wide, "Currently 30d")
-	u.presses("Edit "+wide, "Currently 30d")
+	u.presses("Edit "+wide, "Currently 30d", "Narrower policies take precedence: "+narrow)
 	u.asks(http.MethodPut, "/v1/policies/"+wide, `{"max_age":"90d","max_events":"unlimited"}`) // while the dialog is open
 	u.fills("Max age", " ")
 	u.fills("Max events", "0")
@@ -56,66 +46,38 @@ func (u *consoleUser) usesPolicies() {
 	u.fills("Max events", "")
 	u.presses("Save", wide+" 90d unlimited 2 GiB log drop")
 
-	u.cancels("Delete "+narrow, "The next policy drops unfinished events")
-	u.asks(http.MethodPut, "/v1/policies/"+narrow, `{"max_age":"7d","max_events":"unlimited"}`)
-	u.presses("Delete "+narrow, "No limit is lowered.")
+	u.presses("Delete "+narrow, "fall back to the policy for "+wide+": 90d", "No stored event is deleted.")
 	u.presses("Delete policy", "Deleted the policy for "+narrow)
-	u.cancels("Delete "+wide, "Max age drops from 90d to 24h (default).")
-	u.presses("Delete " + wide)
+	u.takesEventsFrom(wide)
+	u.presses("Delete "+wide, "This permanently deletes 1 event of 1 topic")
 	u.presses("Delete policy", "Type "+wide+" to confirm.")
 	u.fills("Type the pattern", wide)
 	u.presses("Delete policy", "Deleted the policy for "+wide)
 	u.finds("/v1/policies/"+wide, "no_such_policy")
+	u.asks(http.MethodDelete, "/v1/policies/*.audit.**", "")
 }
 
-func randomPolicy(r *rand.Rand) protocol.Policy {
-	pick := func(from ...string) string { return from[r.IntN(len(from))] }
-	return protocol.Policy{
-		Pattern:   strings.TrimPrefix(pick("", "", "a", "*", "$a")+pick("", ".a", ".b", ".*")+pick(".a", ".b", ".*", ".**"), "."),
-		MaxAge:    pick("", "1.5h", "1h31m", "1500m", "90000ms", "720h", "876000h", "900000h"),
-		MaxEvents: r.Uint64N(4) * 6000, MaxBytes: r.Uint64N(4) * 40 << 20, Presence: pick("", "off", "log"), WhenFull: pick("", "", protocol.WhenFullReject),
-	}
-}
-
-func TestTheConsoleInheritsLimitsLikeTheCLI(t *testing.T) {
-	t.Parallel()
-	b, node := browser.Start(t), harness.StartNode(t, "n1")
-	u := openConsole(t, b, node, node)
-	u.sees("Overview")
-	type sample struct {
-		Policies []protocol.Policy
-		Pattern  string
-	}
-	r, samples := rand.New(rand.NewPCG(1, 2)), make([]sample, 1000)
-	for i := range samples {
-		var list []protocol.Policy
-		for range 1 + r.IntN(10) {
-			list = append(list, randomPolicy(r))
-		}
-		slices.SortFunc(list, func(a, b protocol.Policy) int { return retention.Compare(a.Pattern, b.Pattern) })
-		samples[i] = sample{list, randomPolicy(r).Pattern}
-	}
-	input, err := json.Marshal(samples)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []struct {
-		Inherited protocol.Policy
-		Overrides []retention.Override
-	}
-	output := u.run(fmt.Sprintf(`import("./retention.js").then(({ inherit, overrides }) =>
-	JSON.stringify(%s.map((s) => ({ inherited: inherit(s.Policies, s.Pattern), overrides: overrides(s.Policies, s.Pattern) }))))`, input))
-	if err := json.Unmarshal([]byte(output), &got); err != nil {
-		t.Fatal(err)
-	}
-	for i, s := range samples {
-		if want := retention.Inherit(s.Policies, s.Pattern); got[i].Inherited != want {
-			t.Fatalf("%+v: got %+v, want %+v", s, got[i].Inherited, want)
-		}
-		if want := retention.Overrides(s.Policies, s.Pattern); !slices.Equal(got[i].Overrides, want) {
-			t.Fatalf("%+v: got the overrides %+v, want %+v", s, got[i].Overrides, want)
-		}
-	}
+// takesEventsFrom adds a policy that outranks another on a topic, and so deletes its events. It leaves a topic that loses
+// one event without the other policy.
+func (u *consoleUser) takesEventsFrom(wide string) {
+	u.t.Helper()
+	topic, taking := u.node.Name+".audit.logs.a", u.node.Name+".*.logs.**"
+	u.publishes(topic, 10)
+	u.presses("Add policy…")
+	u.fills("Topic or pattern", "a..")
+	u.fills("Max events", "2")
+	u.presses("Save", "a..")
+	u.fills("Topic or pattern", taking)
+	u.presses("Save", "deletes 8 events of 1 topic ("+topic+"), now kept by the policy for "+wide, "Nothing was saved.")
+	u.fills("Type the pattern", taking)
+	u.fills("Max events", "3") // which the confirmation does not cover
+	u.presses("Save", "deletes 7 events")
+	u.finds("/v1/topics/"+topic, `"events":10,`)
+	u.fills("Type the pattern", taking)
+	u.presses("Save", "Saved "+taking)
+	u.finds("/v1/topics/"+topic, `"events":3,`)
+	u.asks(http.MethodDelete, "/v1/policies/"+taking, "")
+	u.asks(http.MethodPut, "/v1/policies/*.audit.**", `{"max_events":2}`)
 }
 
 func TestTheConsoleWarnsOfAPolicyThatLosesToAnother(t *testing.T) {

@@ -63,9 +63,9 @@ func TestThePythonRecipeHonorsRemovalsAndSIGTERM(t *testing.T) {
 // removeAndTerminate removes answers in each way, and stops the worker during another. ask returns a new answer's topic.
 func (r *recipe) removeAndTerminate(cmd *exec.Cmd, ask func(prompt string) string) {
 	deleted, expired, erased, running, kept := ask("secret1"), ask("secret2"), ask("secret3"), ask("secret4"), ask("kept")
-	r.pushctl("topics rm " + deleted)
+	r.pushctl("topics rm --force " + deleted)
 	r.pushctl("erase " + erased + " 1")
-	r.pushctl("policies set " + expired + " --max-age 1s")
+	r.pushctl("policies set " + expired + " --max-age 1s --force")
 	r.node.WaitFor("the start to expire", func() bool { return !strings.Contains(r.stored(expired), `"start"`) })
 	r.pushctl("policies set " + expired + " --max-age 1h")
 
@@ -74,7 +74,7 @@ func (r *recipe) removeAndTerminate(cmd *exec.Cmd, ask func(prompt string) strin
 	worker.Launch()
 	r.t.Cleanup(worker.End)
 	r.waitStored(running, "quoting")
-	r.pushctl("topics rm " + running)
+	r.pushctl("topics rm --force " + running)
 	for _, topic := range []string{deleted, expired, erased, running} {
 		r.waitStored(topic, `"data":"failed"`)
 	}

@@ -259,11 +259,11 @@ func (s *workerSite) testConsumerBackup(t *testing.T) {
 	s.settle(t, 200, "saved/nack", `,"dead":true`, s.pull(t, "saved", "failed#1").Receipt)
 	s.pull(t, "saved", "pending#1")
 	file := filepath.Join(t.TempDir(), "all.snapshot")
-	wantOccurrences(t, s.snapshot(t, "save", file), "pushdsnp\x04", 1)
+	wantOccurrences(t, s.snapshot(t, "save", file), "pushdsnp\x10", 1)
 
 	restored := &workerSite{newCustomerSite(t, s.key, 1, "--partitions", "2"), s.worker}
 	restored.snapshot(t, "restore", file)
-	restored.snapshot(t, "restore", file)
+	restored.snapshot(t, "restore", file, "--force")
 	wantOccurrences(t, restored.want(t, 200, s.admin, "GET /v1/consumers/saved"), `"ordering":"ordered","lease":"7s"`, 1)
 	restored.settle(t, 200, "saved/ack", "", restored.pull(t, "saved", "pending#1").Receipt)
 	restored.want(t, 202, s.admin, "POST /v1/consumers/saved/dead-letters/redeliver")

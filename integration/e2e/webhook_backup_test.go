@@ -29,7 +29,7 @@ func (s *customerSite) testBackup(t *testing.T) {
 	to, ann := harness.NewReceiver(t, nil), s.token(t, "auth0|änn 1%", "saved.**=*")
 	hook := s.register(t, s.admin, to, `"topics":["saved.*"],"owner":"shop","verify":false,"headers":{"X-Key":"hunter2"}`)
 	path := "/v1/webhooks/" + hook.ID
-	wantOccurrences(t, s.snapshot(t, "save", full), "pushdsnp\x01", 1)
+	wantOccurrences(t, s.snapshot(t, "save", full), "pushdsnp\x10", 1)
 	for i := range 8 {
 		s.nodes[0].Store(fmt.Sprint("saved.", i), "delivered")
 	}
@@ -47,7 +47,7 @@ func (s *customerSite) testBackup(t *testing.T) {
 	if got := s.want(t, 200, s.admin, "POST /v1/topics/ended.expired/end"); strings.Contains(got, `"id"`) || strings.Contains(got, `"time"`) {
 		t.Errorf("repeating an expired end: got %s, want no id and no time", got)
 	}
-	wantOccurrences(t, s.snapshot(t, "save", full, "--webhook-secrets"), "pushdsnp\x02", 1)
+	wantOccurrences(t, s.snapshot(t, "save", full, "--webhook-secrets"), "pushdsnp\x10", 1)
 	text := s.snapshot(t, "save", redacted, "--webhooks")
 	wantOccurrences(t, text, "hunter2", 0)
 	wantOccurrences(t, text, "whsec_", 0)
@@ -59,7 +59,7 @@ func (s *customerSite) testBackup(t *testing.T) {
 
 	restored := newCustomerSite(t, s.key, 1, "--partitions", "2")
 	restored.snapshot(t, "restore", full)
-	restored.snapshot(t, "restore", full)
+	restored.snapshot(t, "restore", full, "--force")
 	restored.want(t, 401, ann, "GET /v1/topics/saved.0/events")
 	restored.want(t, 409, s.admin, "POST /v1/topics/ended.kept/events late")
 	restored.want(t, 409, s.admin, "POST /v1/topics/ended.expired/events late")

@@ -41,7 +41,7 @@ func TestTheDataOfEveryReleaseOpensWhole(t *testing.T) {
 			history.WantKept(nodes[2])
 
 			fresh := harness.StartNode(t, "fresh", flags...)
-			harness.MustRun(t, "snapshot", "restore", aged.UnpackBackup(t, release), "--server", fresh.URL(""))
+			harness.MustRun(t, "snapshot", "restore", aged.UnpackBackup(t, release), "--force", "--server", fresh.URL(""))
 			history.WantKept(fresh)
 			history.WantApplications(fresh, "epoch") // a restore starts new epochs
 			history.WantRestoredJobs(fresh)

@@ -130,7 +130,7 @@ func (a *Admin) restorePolicies(ctx context.Context, list []protocol.Policy) err
 		if slices.ContainsFunc(there.Policies, func(t protocol.Policy) bool { return t.Pattern == p.Pattern }) {
 			continue
 		}
-		if _, err := a.PutPolicy(ctx, withoutPresenceLog(p)); err != nil {
+		if _, err := a.SetPolicy(ctx, withoutPresenceLog(p).AsChange()); err != nil {
 			return fmt.Errorf("policy %s: %w", p.Pattern, err)
 		}
 	}

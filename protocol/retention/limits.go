@@ -1,6 +1,5 @@
-// Package retention resolves and edits retention policies. The API and the CLI use it
-// to find the limits in force for a pattern, so that an edit never deletes events
-// through a limit that the user did not name.
+// Package retention decides what policies mean. [Decide] gives the limits of a topic, and [Edit.Resolve] the policy that
+// a request stores. Both follow one rule: a limit that the user did not name is never lowered. The package is pure.
 package retention
 
 import (
@@ -25,7 +24,7 @@ const (
 )
 
 // DefaultBacklogBytes is the size of a topic's events, from the oldest unfinished one onward, at which the
-// topic is full, unless its policy sets max_bytes.
+// topic is full, unless max_bytes is larger or its policy says what to do when full.
 const DefaultBacklogBytes = 1 << 30
 
 // DefaultBacklogAge is the age at which an unfinished event is dead-lettered, unless its policy sets max_age.
@@ -44,44 +43,42 @@ type Limits struct {
 	Events, Bytes uint64
 }
 
-// LimitsOf returns a policy's limits, with defaults for those that it omits. Age is at
-// most [UnlimitedAge].
+// LimitsOf returns one policy's limits, with the ordinary defaults for those that it omits.
 func LimitsOf(p protocol.Policy) Limits {
-	l := Limits{Age: DefaultAge, Events: cmp.Or(p.MaxEvents, DefaultEvents), Bytes: cmp.Or(p.MaxBytes, DefaultBytes)}
-	if age, err := time.ParseDuration(p.MaxAge); err == nil && age > 0 {
-		l.Age = min(age, UnlimitedAge)
+	return setBy(p).or(Limits{DefaultAge, DefaultEvents, DefaultBytes})
+}
+
+// defaultsOf returns the default limits of a topic or pattern, which are higher for dead letters.
+func defaultsOf(topic string) Limits {
+	if IsDeadLetterTopic(topic) {
+		return Limits{DefaultDeadLetterAge, UnlimitedCount, DefaultDeadLetterBytes}
+	}
+	return Limits{DefaultAge, DefaultEvents, DefaultBytes}
+}
+
+// setBy returns the limits that a policy sets, and 0 for the others. Age is at most [UnlimitedAge].
+func setBy(p protocol.Policy) Limits {
+	l := Limits{Events: p.MaxEvents, Bytes: p.MaxBytes}
+	if p.MaxAge != "" {
+		age, _ := time.ParseDuration(p.MaxAge) // an invalid one counts as omitted
+		l.Age = min(max(age, 0), UnlimitedAge)
 	}
 	return l
 }
 
-// LimitsFor is [LimitsOf] with the defaults of a topic or pattern, which are higher for dead letters.
-func LimitsFor(topic string, p protocol.Policy) Limits {
-	if IsDeadLetterTopic(topic) {
-		p.MaxAge = cmp.Or(p.MaxAge, formatAge(DefaultDeadLetterAge))
-		p.MaxEvents, p.MaxBytes = cmp.Or(p.MaxEvents, UnlimitedCount), cmp.Or(p.MaxBytes, DefaultDeadLetterBytes)
-	}
-	return LimitsOf(p)
+// or replaces each limit that is 0.
+func (l Limits) or(other Limits) Limits {
+	return Limits{cmp.Or(l.Age, other.Age), cmp.Or(l.Events, other.Events), cmp.Or(l.Bytes, other.Bytes)}
+}
+
+// atLeast raises each limit that is lower than the other's.
+func (l Limits) atLeast(other Limits) Limits {
+	return Limits{max(l.Age, other.Age), max(l.Events, other.Events), max(l.Bytes, other.Bytes)}
 }
 
 // IsDeadLetterTopic reports whether a topic holds the dead letters of a webhook or a consumer.
 func IsDeadLetterTopic(topic string) bool {
 	return strings.HasPrefix(topic, protocol.WebhookDeadPrefix) || strings.HasPrefix(topic, protocol.ConsumerDeadPrefix)
-}
-
-// Below reports whether any limit of l is lower than the same limit of other.
-func (l Limits) Below(other Limits) bool {
-	return l.Age < other.Age || l.Events < other.Events || l.Bytes < other.Bytes
-}
-
-// WithDefaults returns the policy with every omitted field set to its default.
-func WithDefaults(p protocol.Policy) protocol.Policy { return WithDefaultsFor(p.Pattern, p) }
-
-// WithDefaultsFor is [WithDefaults] with the defaults of a topic: see [LimitsFor].
-func WithDefaultsFor(topic string, p protocol.Policy) protocol.Policy {
-	l := LimitsFor(topic, p)
-	p.MaxAge, p.MaxEvents, p.MaxBytes = cmp.Or(p.MaxAge, formatAge(l.Age)), l.Events, l.Bytes
-	p.Presence, p.WhenFull = cmp.Or(p.Presence, "on"), cmp.Or(p.WhenFull, protocol.WhenFullDrop)
-	return p
 }
 
 func formatAge(age time.Duration) string {

@@ -16,17 +16,17 @@ func policiesOf(patterns ...string) (list []protocol.Policy) {
 	return list
 }
 
-func TestOnlyAPolicyThatWinsFromOutsideIsAnOverride(t *testing.T) {
+func TestOnlyAPolicyThatWinsOnSomeTopicIsAnOverride(t *testing.T) {
 	for _, c := range []struct{ name, pattern, existing, want string }{
 		{"more wildcards", "t.umbrella.**", "t.*.orders.*", "[{t.*.orders.* t.umbrella.orders.*}]"},
 		{"two of them", "t.acme.**", "t.*.streams.** t.*.orders.*", "[{t.*.orders.* t.acme.orders.*} {t.*.streams.** t.acme.streams.**}]"},
 		{"a tie", "a.*", "*.b", "[{*.b a.b}]"},
-		{"narrower ones", "t.acme.**", "t.acme.orders.* t.acme.a", "[]"},
+		{"narrower ones", "t.acme.**", "t.acme.orders.* t.acme.a", "[{t.acme.a t.acme.a} {t.acme.orders.* t.acme.orders.*}]"},
 		{"wider ones", "t.acme.**", "t.** ** t.*.**", "[]"},
 		{"unrelated ones", "t.acme.**", "t.globex.orders.* u.*.orders.* $t.*.a.b", "[]"},
 		{"its own", "t.acme.**", "t.acme.**", "[]"},
 		{"one that it overrides", "t.*.orders.*", "t.umbrella.**", "[]"},
-		{"after the remedy", "t.umbrella.**", "t.*.orders.* t.umbrella.orders.*", "[]"},
+		{"after the remedy", "t.umbrella.**", "t.*.orders.* t.umbrella.orders.*", "[{t.umbrella.orders.* t.umbrella.orders.*}]"},
 	} {
 		if got := fmt.Sprint(Overrides(policiesOf(strings.Fields(c.existing)...), c.pattern)); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got, c.want)

@@ -28,15 +28,11 @@ func rank(pattern string) (n int) {
 	return n
 }
 
-// Governing returns the policies in force for the topics that a policy for pattern
-// would apply to. policies must be ordered by [Compare], as the API lists them. The last
-// result covers the whole pattern; it is the zero Policy if only the defaults do. For a
-// topic, or a pattern that has a policy, there is exactly one result.
+// Governing returns the most specific policies of the topics that a policy for pattern would apply to. policies must be
+// ordered by [Compare], as the API lists them. The last result covers the whole pattern; it is the zero Policy if only the
+// defaults do. For a topic, or a pattern that has a policy, there is exactly one result.
 func Governing(policies []protocol.Policy, pattern string) (governing []protocol.Policy) {
-	for _, p := range policies {
-		if !overlap(p.Pattern, pattern) || Compare(p.Pattern, pattern) < 0 {
-			continue
-		}
+	for _, p := range overlapping(policies, pattern) {
 		governing = append(governing, p)
 		if covers(p.Pattern, pattern) {
 			return governing
@@ -45,48 +41,43 @@ func Governing(policies []protocol.Policy, pattern string) (governing []protocol
 	return append(governing, protocol.Policy{})
 }
 
-// Inherit returns a policy for pattern that lowers no limit of any topic when it is added
-// to policies: each limit is the highest among [Governing].
-func Inherit(policies []protocol.Policy, pattern string) protocol.Policy {
-	governing := Governing(policies, pattern)
-	inherited := governing[len(governing)-1]
-	inherited.Pattern = pattern
-	for _, p := range governing {
-		have, other := LimitsOf(inherited), LimitsOf(p)
-		if other.Age > have.Age {
-			inherited.MaxAge = p.MaxAge
-		}
-		if other.Events > have.Events {
-			inherited.MaxEvents = p.MaxEvents
-		}
-		if other.Bytes > have.Bytes {
-			inherited.MaxBytes = p.MaxBytes
-		}
-		if p.WhenFull == protocol.WhenFullReject {
-			inherited.WhenFull = p.WhenFull
+// Covering returns the policies that match every topic of a pattern, in their order.
+func Covering(policies []protocol.Policy, pattern string) []protocol.Policy {
+	return slices.DeleteFunc(overlapping(policies, pattern), func(p protocol.Policy) bool { return !covers(p.Pattern, pattern) })
+}
+
+// overlapping returns the pattern's own policy, and the less specific ones that share topics with it.
+func overlapping(policies []protocol.Policy, pattern string) (list []protocol.Policy) {
+	from, _ := search(policies, pattern)
+	for _, p := range policies[from:] {
+		if intersect(p.Pattern, pattern) != "" {
+			list = append(list, p)
 		}
 	}
-	return inherited
+	return list
 }
 
-// Override is a policy that takes precedence on some topics of another pattern, although it is not narrower.
-type Override struct {
-	Pattern string // of that policy
-	Topics  string // the pattern of the topics in both; a policy for it takes precedence over both
+// Find returns the policy of this very pattern, and the zero Policy if there is none. policies must be ordered by [Compare].
+func Find(policies []protocol.Policy, pattern string) protocol.Policy {
+	if i, found := search(policies, pattern); found {
+		return policies[i]
+	}
+	return protocol.Policy{}
 }
 
-// Overrides lists the policies that a policy for pattern loses to on some of its topics. It leaves out those that lie
-// inside the pattern, which are meant as exceptions, and those whose common topics a third policy governs. policies must be
-// ordered by [Compare].
-func Overrides(policies []protocol.Policy, pattern string) (list []Override) {
-	for i, p := range policies {
-		if Compare(p.Pattern, pattern) >= 0 {
-			break
-		}
+func search(policies []protocol.Policy, pattern string) (int, bool) {
+	return slices.BinarySearchFunc(policies, pattern, func(p protocol.Policy, pattern string) int { return Compare(p.Pattern, pattern) })
+}
+
+// Overrides lists the policies that a policy for pattern loses to on some of its topics. It leaves out those whose common
+// topics a third policy governs. policies must be ordered by [Compare].
+func Overrides(policies []protocol.Policy, pattern string) (list []protocol.PolicyOverride) {
+	end, _ := search(policies, pattern)
+	for i, p := range policies[:end] {
 		common := intersect(p.Pattern, pattern)
 		governs := func(earlier protocol.Policy) bool { return covers(earlier.Pattern, common) }
-		if common != "" && common != p.Pattern && !slices.ContainsFunc(policies[:i], governs) {
-			list = append(list, Override{p.Pattern, common})
+		if common == p.Pattern || common != "" && !slices.ContainsFunc(policies[:i], governs) {
+			list = append(list, protocol.PolicyOverride{Pattern: p.Pattern, Topics: common})
 		}
 	}
 	return list
@@ -97,9 +88,6 @@ func covers(wide, narrow string) bool {
 	n, _ := protocol.ParseSelector(narrow)
 	return w.Covers(n)
 }
-
-// overlap reports whether some topic matches both patterns.
-func overlap(a, b string) bool { return intersect(a, b) != "" }
 
 // intersect returns the pattern of the topics that match both patterns, "" if there are none.
 func intersect(a, b string) string {

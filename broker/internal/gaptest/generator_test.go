@@ -49,8 +49,11 @@ func history(seed uint64) []string {
 	} else if seed%4 == 2 {
 		deck = append(deck, g.withWebhooks()...)
 	}
-	idleFrom := g.IntN(3 * steps)
+	idleFrom, upgradeAt := g.IntN(3*steps), int(seed)%(2*steps)
 	for i := range steps {
+		if i == upgradeAt && !g.idle {
+			g.upgrade()
+		}
 		g.idle = i > max(idleFrom, 10)
 		deck[g.IntN(len(deck))]()
 	}
@@ -155,6 +158,20 @@ func (g *generator) delete() {
 	if !g.idle {
 		g.add("delete", g.topic())
 	}
+}
+
+// upgrade lets a topic inherit an age that would have kept the events which have just expired.
+func (g *generator) upgrade() {
+	topic := g.topic()
+	g.add("policy ** max-events=9 max-age=200h")
+	g.add("policy", topic, "max-events=9")
+	for _, between := range []string{"upgrade", g.pick("restart", "install") + " " + g.storage()} {
+		g.add("publish", topic)
+		g.add("age 25h")
+		g.add("publish", g.topic())
+		g.add(between)
+	}
+	g.add("watch", allSelectors...)
 }
 
 func (g *generator) policy() {

@@ -13,8 +13,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/internal/paging"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/internode"
 )
 
 // TestScripts runs the worked cases. The oracle checks them too.
@@ -159,6 +161,8 @@ func (w *world) execute(line string) {
 		}
 	case "policy":
 		w.setPolicy(protocol.Policy{Pattern: a.words[0], MaxEvents: uint64(number(a.option("max-events", "0"))), MaxAge: a.option("max-age", ""), WhenFull: a.option("when-full", "")})
+	case "upgrade":
+		w.propagate(w.change(catalog.Upgrade{Protocol: internode.Protocol}))
 	case "age":
 		w.aged.Add(int64(duration(a.words[0])))
 	case "wait":

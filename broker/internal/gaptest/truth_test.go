@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/protocol/retention"
 )
 
 const never = math.MaxInt
@@ -35,6 +36,7 @@ type partitionTruth struct {
 	policies *catalog.Catalog
 	sequence uint64
 	active   bool
+	inherits bool
 	holdsTruth
 }
 
@@ -44,7 +46,7 @@ type epoch struct {
 	numbers   []uint64 // its first position, and that of each lost quorum that renumbered it
 	events    []*event
 	removed   int // how many of them are due
-	limits    catalog.Limits
+	limits    retention.Limits
 
 	lastPosition uint64
 	deleted      int // serial number; 0: it is not
@@ -105,9 +107,9 @@ func (t *truth) apply(e entry) {
 		}
 	case command.SetPolicies:
 		p.policies, p.active = p.policies.EditPolicies(c.Policies.Edits, p.policies), !c.Policies.Suspended
-		p.sequence = c.Policies.Sequence
+		p.sequence, p.inherits = c.Policies.Sequence, c.Policies.Rules >= command.RulesWithInheritance
 		p.editHolders(c.Policies.Holders)
-		t.each(e.partition, func(o *epoch) { o.limits = p.policies.LimitsOf(o.topic) })
+		t.each(e.partition, func(o *epoch) { o.limits = p.limitsOf(o.topic) })
 	case command.TrimTopics:
 		t.trim(e.partition, &c.Trim)
 	case command.LoseQuorum:
@@ -124,7 +126,7 @@ func (t *truth) apply(e entry) {
 func (t *truth) publish(partition uint16, topic string, id int) {
 	p, e := &t.partitions[partition], t.open(topic)
 	if p.position++; e == nil {
-		e = &epoch{topic: topic, partition: partition, numbers: []uint64{p.position}, limits: p.policies.LimitsOf(topic)}
+		e = &epoch{topic: topic, partition: partition, numbers: []uint64{p.position}, limits: p.limitsOf(topic)}
 		t.epochs[topic] = append(t.epochs[topic], e)
 	}
 	t.events[id] = &event{id: id, epoch: e, offset: len(e.events) + 1, position: p.position, time: p.time, stored: t.serial, due: never}
@@ -144,6 +146,19 @@ func (t *truth) expire(e *epoch) {
 			return
 		}
 	}
+}
+
+// limitsOf returns a topic's limits. Only the age can be inherited, because no history sets a count above the default.
+func (p *partitionTruth) limitsOf(topic string) retention.Limits {
+	own, _ := p.policies.Policy(topic)
+	limits := retention.LimitsOf(own)
+	for _, next := range p.policies.Policies {
+		if p.inherits && own.MaxAge == "" && next.MaxAge != "" && selectors([]string{next.Pattern})[0].Match(topic) {
+			limits.Age = max(limits.Age, retention.LimitsOf(next).Age)
+			break
+		}
+	}
+	return limits
 }
 
 func (p *partitionTruth) sparesAge(topic string) bool { return len(p.holders.of(topic)) > 0 }

@@ -92,26 +92,26 @@ func explainBacklog(c *cli.Context, cl *client.Client, selectors []string) {
 	for _, refusing := range []bool{true, false} {
 		some := slices.DeleteFunc(slices.Clone(selectors), func(s string) bool { return causesRefusals(s) != refusing })
 		for _, policy := range policiesFor(all.Policies, some) {
-			_, _ = fmt.Fprintln(c.App.ErrWriter, describeHold(policy, some, refusing))
+			_, _ = fmt.Fprintln(c.App.ErrWriter, describeHold(retention.Decide(policy.Pattern, retention.Covering(all.Policies, policy.Pattern)), some, refusing))
 		}
 	}
 }
 
-// describeHold says how a policy treats the unfinished events of selectors that all cause refusals, or all do not.
-func describeHold(p protocol.Policy, selectors []string, refusing bool) string {
-	cells := policyCells(p)
-	age, name, size := cells[1], cmp.Or(p.Pattern, "defaults"), "max bytes "+cells[3]
-	if p.MaxAge == "" {
+// describeHold says how a rule treats the unfinished events of selectors that all cause refusals, or all do not.
+func describeHold(r retention.Rule, selectors []string, refusing bool) string {
+	cells := policyCells(protocol.Policy{MaxAge: r.InForce().MaxAge, MaxEvents: r.Backlog.Events, MaxBytes: r.Backlog.Bytes})
+	age, name, size := cells[1], cmp.Or(r.Policy.Pattern, "defaults"), "max bytes "+cells[3]
+	if r.Backlog.Age == retention.DefaultBacklogAge {
 		age = "14d"
 	}
-	if p.MaxBytes == 0 {
+	if r.Backlog.Bytes == retention.DefaultBacklogBytes {
 		size = "1 GiB"
 	}
 	var limits []string
-	if p.MaxEvents != 0 && p.MaxEvents < retention.UnlimitedCount {
+	if r.Backlog.Events < retention.UnlimitedCount {
 		limits = append(limits, "max events "+cells[2])
 	}
-	if p.MaxBytes != 0 && p.MaxBytes < retention.UnlimitedCount {
+	if r.Backlog.Bytes < retention.UnlimitedCount && (r.DropsBytes || r.Policy.MaxBytes != 0 && !r.DropsEvents) {
 		limits = append(limits, size)
 	}
 	kept, bound := "unfinished events are kept up to max age "+age, cmp.Or(strings.Join(limits, " or "), size)
@@ -119,7 +119,7 @@ func describeHold(p protocol.Policy, selectors []string, refusing bool) string {
 	if !refusing {
 		full = fmt.Sprintf("no publish is refused for %s, so a topic drops the oldest at %s", strings.Join(selectors, " "), size)
 	}
-	if len(limits) > 0 && p.WhenFull != protocol.WhenFullReject {
+	if len(limits) > 0 && (r.DropsEvents || r.DropsBytes) {
 		return fmt.Sprintf("%s, but are dropped beyond %s (%s); with --when-full reject, %s", kept, bound, name, full)
 	}
 	return fmt.Sprintf("%s; %s (%s)", kept, full, name)

@@ -61,8 +61,8 @@ func TestDevPrintsASecretAndTokensThatWork(t *testing.T) {
 		{own, "publish hello hi", exitOK},
 		{find("ann"), "publish hello hi", exitOK},
 		{find("ann"), "publish hello " + strings.Repeat("x", 1001), exitFailed},
-		{find("bob"), "topics rm hello", exitDenied},
-		{find("admin"), "topics rm hello", exitOK},
+		{find("bob"), "topics rm hello --force", exitDenied},
+		{find("admin"), "topics rm hello --force", exitOK},
 	} {
 		t.Setenv("PUSHD_TOKEN", c.token)
 		if _, talk, code := runWithInput("", c.command+" --server "+server); code != c.want {

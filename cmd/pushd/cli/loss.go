@@ -13,7 +13,7 @@ import (
 	"github.com/pushd/pushd/protocol/client"
 )
 
-// Limits of counting the events that a command deletes. Each topic can take a request.
+// Limits of counting the events that a command deletes.
 const (
 	maxCountedTopics = 50_000
 	maxCountTime     = 10 * time.Second
@@ -24,14 +24,14 @@ type loss struct {
 	Events    uint64 `json:"events"`
 	Topics    int    `json:"topics"`
 	Estimated bool   `json:"estimated,omitempty"` // a size limit applies, and only the average size of events is known
-	AtMost    bool   `json:"at_most,omitempty"`   // those that a consumer has not finished are kept
 	Scheduled uint64 `json:"scheduled,omitempty"` // pending events, which Events excludes
 
-	first string // the first of the topics
-	err   error  // why the count is incomplete
+	Unfinished uint64                  `json:"unfinished,omitempty"` // of Events; counted only for a change of policies
+	From       []protocol.PolicyEvents `json:"from,omitempty"`       // the policies that keep the events until such a change
 
-	unfinished bool    // some of the events may be
-	behind     holders // for these, if any are known
+	first  string  // the first of the topics
+	err    error   // why the count is incomplete
+	behind holders // that may not have finished some of the events
 }
 
 func dryRunFlag() cli.Flag {
@@ -51,9 +51,6 @@ func (l loss) String() string {
 		text += " of " + l.first
 	case l.Topics > 1:
 		text += fmt.Sprintf(" of %d topics", l.Topics)
-	}
-	if l.AtMost {
-		return "up to " + text + ", but none that a consumer has yet to finish"
 	}
 	return text
 }
@@ -83,21 +80,30 @@ func (l loss) report(c *cli.Context) {
 	}
 }
 
-// risk describes the loss if it may include unfinished or pending events, and returns "" otherwise.
+// risk describes the loss, and returns "" if nothing is lost.
 func (l loss) risk() string {
-	whose := cmp.Or(l.behind.String(), "a consumer or webhook")
-	switch {
-	case !l.unfinished && l.Scheduled > 0:
-		return fmt.Sprintf("this cancels %s of %s", counted(l.Scheduled, "pending event"), l.first)
-	case !l.unfinished:
+	if l.Events == 0 && l.Scheduled == 0 {
 		return ""
-	case l.err != nil:
-		return fmt.Sprintf("this may delete unfinished events of %s: %v", whose, l.err)
 	}
-	return fmt.Sprintf("this deletes %s, which may include unfinished events of %s", l, whose)
+	return "this deletes " + l.inDetail()
 }
 
-// eachTopic visits the topics that begin like a pattern, or all topics for "".
+// inDetail is String with the policies that keep the events now, and those who have yet to finish them.
+func (l loss) inDetail() string {
+	text := l.String()
+	if len(l.From) > 0 {
+		text += ", now kept by " + describeSources(l.From)
+	}
+	switch {
+	case l.Unfinished > 0:
+		text += fmt.Sprintf(", including %s of %s", counted(l.Unfinished, "unfinished event"), cmp.Or(l.behind.String(), "a consumer or webhook"))
+	case len(l.behind) > 0:
+		text += ", which may include unfinished events of " + l.behind.String()
+	}
+	return text
+}
+
+// eachTopic visits the topics that begin like a pattern.
 func eachTopic(ctx context.Context, cl *client.Client, pattern string, visit func(protocol.TopicInfo) error) error {
 	prefix, _, wild := strings.Cut(pattern, "*")
 	after := ""
@@ -111,7 +117,7 @@ func eachTopic(ctx context.Context, cl *client.Client, pattern string, visit fun
 				return err
 			}
 		}
-		if after = page.Next; after == "" || pattern != "" && !wild {
+		if after = page.Next; after == "" || !wild {
 			return nil
 		}
 	}

@@ -18,23 +18,22 @@ func policiesCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{Name: "ls", Usage: "list the policies, the most specific first", Flags: append(clientFlags(), staleFlag()), Action: withClient(0, listPolicies)},
 			{
-				Name: "set", Usage: "create or replace a policy; an omitted limit gets its default, unless the limit in force is higher", ArgsUsage: "PATTERN",
-				Description: `The default count and size limits do not remove events that a consumer or webhook has not finished.
-Raising one of these limits for such topics sets --when-full reject, so that those events stay.
-The command warns before it removes unfinished events, and asks for confirmation on a terminal.`,
+				Name: "set", Usage: "create or replace a policy; an omitted limit is never lowered", ArgsUsage: "PATTERN",
+				Description: `A count or size limit at or above its default removes no event that a consumer or webhook has yet to finish.
+If the policy deletes stored events, the command counts them first, and asks for confirmation.`,
 				Flags: append(clientFlags(),
 					&cli.StringFlag{Name: "max-age", Usage: "retain events for this `TIME`: 72h, 30d, unlimited or default (24h)"},
 					&cli.StringFlag{Name: "max-events", Usage: "retain `N` events per topic: a number, unlimited or default (10000)"},
 					&cli.StringFlag{Name: "max-bytes", Usage: "retain this `SIZE` per topic: 10MB, 1GiB, unlimited or default (64MiB)"},
 					&cli.StringFlag{Name: "presence", Usage: "presence `MODE`: off, on or log"},
-					&cli.StringFlag{Name: "when-full", Usage: "`MODE` when unfinished events reach --max-events or --max-bytes: drop the oldest, or reject publishes; with reject, a webhook keeps up to --max-bytes", DefaultText: "the mode in force"},
+					&cli.StringFlag{Name: "when-full", Usage: "`MODE` when unfinished events reach --max-events or --max-bytes: drop the oldest, or reject publishes; with reject, a webhook keeps up to --max-bytes", DefaultText: "unchanged"},
 					dryRunFlag(), forceFlag(),
 				),
 				Action: onPolicy(setPolicy),
 			},
 			{
 				Name: "rm", Usage: "remove a policy; its topics fall back to the next matching policy or the defaults", ArgsUsage: "PATTERN",
-				Flags:  append(clientFlags(), &cli.BoolFlag{Name: "force", Usage: "skip the check for events that would be deleted, and its confirmation on a terminal"}, dryRunFlag()),
+				Flags:  append(clientFlags(), forceFlag(), dryRunFlag()),
 				Action: onPolicy(removePolicy),
 			},
 		},

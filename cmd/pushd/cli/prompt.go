@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 )
 
 // warnf reports a problem that does not fail the command.
@@ -15,10 +17,11 @@ func warnf(c *cli.Context, format string, args ...any) {
 }
 
 func forceFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "force", Usage: "do not ask for confirmation on a terminal"}
+	return &cli.BoolFlag{Name: "force", Usage: "do not ask for confirmation; required without a terminal if there is something to confirm"}
 }
 
-// announce warns of the risks that are not "". On a terminal it then asks, and returns an error if the user declines.
+// announce warns of the risks that are not "". If there are any, it returns an error unless the user accepts them, on a
+// terminal or with --force.
 func announce(c *cli.Context, question string, risks ...string) error {
 	warned := false
 	for _, risk := range risks {
@@ -27,7 +30,12 @@ func announce(c *cli.Context, question string, risks ...string) error {
 			warned = true
 		}
 	}
-	if warned && !c.Bool("force") && !c.Bool("dry-run") && interactive(c) && !confirm(c, question) {
+	switch {
+	case !warned || c.Bool("force") || c.Bool("dry-run"):
+		return nil
+	case !interactive(c):
+		return usage.New("nothing was changed: without a terminal, this needs --force", usage.HelpFor(c))
+	case !confirm(c, question):
 		return errors.New("nothing was changed; --force skips the question")
 	}
 	return nil

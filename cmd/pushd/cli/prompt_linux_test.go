@@ -42,7 +42,7 @@ func runWithReply(t *testing.T, line string, args ...string) int {
 	return run(append([]string{"pushd"}, args...), tty, tty, tty)
 }
 
-func TestATerminalIsAskedBeforeWorkIsDiscardedOrRepeated(t *testing.T) {
+func TestWorkIsDiscardedOrRepeatedOnlyAfterConfirmation(t *testing.T) {
 	t.Setenv("PUSHD_SERVER", startNode(t))
 	backup, _ := releasedBackup(t)
 	hook := addPausedWebhook(t, "jobs")
@@ -50,7 +50,7 @@ func TestATerminalIsAskedBeforeWorkIsDiscardedOrRepeated(t *testing.T) {
 	mustPushd(t, "1\n2\n3\n", "publish", "--lines", "jobs")
 	for _, command := range []string{
 		"policies set jobs --max-events 1",
-		"policies set jobs --max-bytes 1 --when-full reject", // which does not spare a webhook's events
+		"policies set jobs --max-age 1us --when-full reject",
 		"consumers update mailer --topic other",
 		"consumers update mailer --type other",
 		"webhooks update " + hook + " --topic other",
@@ -62,6 +62,7 @@ func TestATerminalIsAskedBeforeWorkIsDiscardedOrRepeated(t *testing.T) {
 		if code := runWithReply(t, "n", strings.Fields(command)...); code != exitFailed {
 			t.Errorf("%s, declined: got exit code %d, want %d", command, code, exitFailed)
 		}
+		wantRun(t, command, exitUsage, "without a terminal, this needs --force")
 	}
 	for _, out := range []string{mustPushd(t, "", "consumers", "-o", "ndjson"), mustPushd(t, "", "webhooks", "-o", "ndjson")} {
 		if !strings.Contains(out, `"events":3,`) {

@@ -58,10 +58,17 @@ func (r recipient[T]) rm(usageText string) *cli.Command {
 		ctx, cancel := context.WithTimeout(c.Context, maxLookTime)
 		defer cancel()
 		before, uncounted := r.get(cl.Admin(), ctx, id)
-		if h := r.holder(before); h.lag > 0 {
-			if err := announce(c, "Delete the "+r.noun+"?", fmt.Sprintf("deleting %s discards %s", h, counted(h.lag, "unfinished event"))); err != nil {
-				return err
-			}
+		risk := ""
+		switch h, code := r.holder(before), protocol.CodeOf(uncounted); {
+		case code == protocol.NoSuchConsumer || code == protocol.NoSuchWebhook || code == protocol.Unauthorized || code == protocol.Forbidden:
+			// The deletion reports it.
+		case uncounted != nil && !c.Bool("force"):
+			return fmt.Errorf("nothing was deleted, because the unfinished events could not be counted; --force continues without a count: %w", uncounted)
+		case h.lag > 0:
+			risk = fmt.Sprintf("deleting %s discards %s", h, counted(h.lag, "unfinished event"))
+		}
+		if err := announce(c, "Delete the "+r.noun+"?", risk); err != nil {
+			return err
 		}
 		if err := r.delete(cl.Admin(), c.Context, id); err != nil {
 			return err

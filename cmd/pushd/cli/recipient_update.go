@@ -25,7 +25,7 @@ func (r recipient[T]) update(flags []cli.Flag, apply func(*cli.Context, *client.
 	})
 	command.Description = `--topic and --type replace the whole list, so repeat the entries that should stay.
 Unfinished events that the new lists exclude are discarded without dead letters.
-The command warns of that first, and asks for confirmation on a terminal. All other progress stays.`
+The command warns of that first, and asks for confirmation. All other progress stays.`
 	return command
 }
 

@@ -34,7 +34,7 @@ func TestRaisingALimitLosesNoUnfinishedEvent(t *testing.T) {
 		for _, flag := range []string{"--max-events=10000", "--max-events=10100", "--max-bytes=2GiB", "--max-age=30d"} {
 			code, _, talk := pushd("", "policies", "set", topic, flag)
 			info, err := cl.Admin().Topic(t.Context(), topic)
-			if code != exitOK || strings.Contains(talk, "delete") || err != nil || info.Events != backlog || info.Policy.WhenFull != "reject" {
+			if code != exitOK || strings.Contains(talk, "delete") || err != nil || info.Events != backlog {
 				t.Errorf("%s %s: got exit code %d, %q, %d events, %+v and %v, want all events held", topic, flag, code, talk, info.Events, info.Policy, err)
 			}
 			mustPushd(t, "", "policies", "rm", topic)

@@ -34,7 +34,7 @@ FILE - is standard output or input. save compresses a FILE named *.gz; restore a
 			{
 				Name: "restore", Usage: "restore a snapshot into a cluster that does not have its topics yet", ArgsUsage: "FILE",
 				Description: `Consumers and webhooks that the cluster already has get the restored events as new ones.
-The command names them before it writes anything, and asks for confirmation on a terminal.`,
+The command names them before it writes anything, and asks for confirmation.`,
 				Flags: append(clientFlags(),
 					&cli.StringSliceFlag{Name: "topic", Usage: "restore only `TOPIC`, or the topics of a pattern, with their pending events and Web Push devices; repeatable"},
 					&cli.BoolFlag{Name: "no-webhooks", Usage: "skip the snapshot's webhooks, so that a copy of a cluster calls no endpoints"},

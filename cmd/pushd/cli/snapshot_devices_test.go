@@ -45,6 +45,6 @@ func TestDevicesAreSavedAndRestoredWithTheirTopics(t *testing.T) {
 	wantNames(t, mustPushd(t, "", "topics", "--server", to), map[string]bool{"$webpush.devices.user.1": true, "other": false, "retry": false})
 	wantNames(t, mustPushd(t, "", "policies", "--server", to), map[string]bool{"$webpush.devices.**": true, "retry": false})
 
-	mustPushd(t, "", "topics", "rm", "user.1", "--server", from) // its devices stay, and are no conflict
+	mustPushd(t, "", "topics", "rm", "user.1", "--force", "--server", from) // its devices stay, and are no conflict
 	mustPushd(t, "", "snapshot", "restore", path, "--topic", "user.1", "--server", from)
 }

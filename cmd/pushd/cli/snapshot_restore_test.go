@@ -66,7 +66,7 @@ func TestARestoreReportsChangedTimes(t *testing.T) {
 	server := startNode(t)
 	path, _ := releasedBackup(t)
 	mustPushd(t, "", "publish", "t1", "newer", "--server", server)
-	mustPushd(t, "", "topics", "rm", "t1", "--server", server)
+	mustPushd(t, "", "topics", "rm", "t1", "--force", "--server", server)
 	if code, _, talk := pushd("", "snapshot", "restore", path, "--topic", "t1", "--server", server); code != 0 || !strings.Contains(talk, "3 events got a new time") {
 		t.Errorf("got exit %d and %q, want a warning about 3 events", code, talk)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/pushd/pushd/broker/catalog"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/client"
+	"github.com/pushd/pushd/protocol/internode"
 	"github.com/pushd/pushd/protocol/retention"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -20,8 +21,12 @@ import (
 type restoreSurvey struct {
 	only          []protocol.Selector // empty: the whole snapshot
 	scheduledOnly bool
-	change        policyChange     // adds the snapshot's policies to the cluster's
-	policies      *catalog.Catalog // those after the change; nil if the cluster's are unknown
+	client        *client.Client
+	added         []protocol.PolicyChange // the snapshot's policies that the cluster lacks
+	policies      *catalog.Catalog        // those after the restore; nil if the cluster's are unknown
+
+	holders  holders // the cluster's
+	unlisted error   // why there may be more
 
 	ages    map[string]time.Duration // max_age, for each topic that is restored
 	expired uint64                   // events beyond it
@@ -32,12 +37,12 @@ type restoreSurvey struct {
 }
 
 func newRestoreSurvey(c *cli.Context, cl *client.Client, only []protocol.Selector) *restoreSurvey {
-	s := &restoreSurvey{only: only, scheduledOnly: c.Bool("scheduled-only"), ages: map[string]time.Duration{}}
+	s := &restoreSurvey{client: cl, only: only, scheduledOnly: c.Bool("scheduled-only"), ages: map[string]time.Duration{}}
 	all, err := cl.Admin().Policies(c.Context)
 	if err == nil { // a restore of some topics does not need that permission
-		s.policies = &catalog.Catalog{}
+		s.policies = &catalog.Catalog{Policies: all.Policies, Protocol: internode.Protocol}
 	}
-	s.change = newPolicyChange(c.Context, cl, "", all.Policies)
+	s.holders, s.unlisted = findHolders(c.Context, cl, "")
 	return s
 }
 
@@ -82,19 +87,20 @@ func (s *restoreSurvey) selects(topic string) bool {
 }
 
 func (s *restoreSurvey) addPolicies(saved []protocol.Policy) {
-	if len(s.only) == 0 {
-		s.change = s.change.adding(slices.DeleteFunc(slices.Clone(saved), func(p protocol.Policy) bool {
-			return slices.ContainsFunc(s.change.before, func(b protocol.Policy) bool { return b.Pattern == p.Pattern })
-		})...)
+	var edits []catalog.PolicyEdit
+	for _, p := range saved {
+		if len(s.only) == 0 && retention.Find(s.policies.Policies, p.Pattern).Pattern == "" {
+			edits, s.added = append(edits, catalog.PolicyEdit{Policy: p}), append(s.added, p.AsChange())
+		}
 	}
-	s.policies = (&catalog.Catalog{Policies: s.change.after}).Indexed(nil)
+	s.policies = s.policies.WithPolicyEdits(edits)
 }
 
 func (s *restoreSurvey) maxAge(topic string) time.Duration {
 	if s.policies == nil {
 		return retention.UnlimitedAge
 	}
-	return retention.LimitsOf(s.policies.PolicyInForce(topic)).Age
+	return s.policies.Rule(topic).Limits.Age
 }
 
 // announce says what the restore repeats, deletes or cannot keep.
@@ -109,15 +115,18 @@ func (s *restoreSurvey) announce(c *cli.Context) error {
 	if receivers := s.receivers(); len(receivers) > 0 {
 		risks = append(risks, fmt.Sprintf("the restored events are delivered as new ones, even if they were finished before, to %s; to avoid that, restore before you add consumers and webhooks", receivers))
 	}
-	if err := s.change.unlisted; err != nil && !s.scheduledOnly {
+	if err := s.unlisted; err != nil && !s.scheduledOnly {
 		risks = append(risks, fmt.Sprintf("any existing consumer or webhook gets the restored events of its topics as new ones; %v", err))
 	}
-	if len(s.change.after) > len(s.change.before) {
-		switch lost := s.change.loss(c.Context); {
-		case lost.Topics > 0:
-			risks = append(risks, fmt.Sprintf("the snapshot's policies delete %s from the cluster", lost), lost.risk())
-		case lost.err != nil:
+	if len(s.added) > 0 {
+		_, lost := previewPolicies(c.Context, s.client, protocol.PolicyChanges{Put: s.added})
+		if lost.Unfinished > 0 {
+			lost.behind = s.holders.behind("")
+		}
+		if lost.err != nil {
 			risks = append(risks, fmt.Sprintf("the snapshot's policies may delete events from the cluster: %v", lost.err))
+		} else if lost.Events > 0 {
+			risks = append(risks, "the snapshot's policies delete "+lost.inDetail())
 		}
 	}
 	return announce(c, "Restore the snapshot?", risks...)
@@ -136,5 +145,5 @@ func (s *restoreSurvey) receivers() holders {
 		}
 		return false
 	}
-	return slices.DeleteFunc(slices.Clone(s.change.holders), func(h holder) bool { return !slices.ContainsFunc(h.topics, isRestored) })
+	return slices.DeleteFunc(slices.Clone(s.holders), func(h holder) bool { return !slices.ContainsFunc(h.topics, isRestored) })
 }

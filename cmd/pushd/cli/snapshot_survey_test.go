@@ -53,7 +53,7 @@ func TestARestoreFindsAConflictBeforeItsFirstWrite(t *testing.T) {
 		t.Errorf("got %s, want neither the topic nor its policy", out)
 	}
 	mustPushd(t, "", "snapshot", "restore", backup, "--topic", "first")
-	mustPushd(t, "", "topics", "rm", "last")
+	mustPushd(t, "", "topics", "rm", "last", "--force")
 	if out := mustPushd(t, "", "snapshot", "restore", backup); out != "RESTORED\n2\n" {
 		t.Errorf("got %q, want the restore resumed", out)
 	}
@@ -79,7 +79,10 @@ func TestARestoreSaysWhatItRepeatsDeletesAndCannotKeep(t *testing.T) {
 	mustPushd(t, "", "consumers", "add", "unrelated", "orders.*.paid")
 	mustPushd(t, "1\n2\n3\n", "publish", "--lines", "audit.new")
 	policies := []protocol.Policy{{Pattern: "audit.*", MaxAge: "48h", MaxEvents: 1}}
-	code, _, talk := pushd("", "snapshot", "restore", backupOf(t, 25*time.Hour, policies, "orders.1", "orders.2", "audit.old"))
+	backup := backupOf(t, 25*time.Hour, policies, "orders.1", "orders.2", "audit.old")
+	wantRun(t, "snapshot restore "+backup, exitUsage, "policies delete 2 events of audit.new, now kept by the defaults", "needs --force")
+	wantRun(t, "topics info orders.1", exitNotFound)
+	code, _, talk := pushd("", "snapshot", "restore", backup, "--force")
 	for _, want := range []string{"to consumer shipping, webhook " + hook + ";", "2 events older than max_age", "dead letters at once", "policies delete 2 events of audit.new"} {
 		if code != exitOK || !strings.Contains(talk, want) {
 			t.Errorf("got exit code %d and %q, want 0 and %q", code, talk, want)

@@ -17,7 +17,7 @@ func topicsCommand() *cli.Command {
 	}, &cli.Command{
 		Name: "rm", Usage: "delete a topic, or all topics of a pattern, with their stored and pending events", ArgsUsage: "TOPIC|PATTERN",
 		Description: "One topic needs the permission erase on it, or admin on $topics. A pattern needs the latter.\n" +
-			"With a pattern such as 't.acme.**', it asks on a terminal and needs --force in a script.\n" +
+			"It first counts the events, and asks for confirmation. A pattern looks like 't.acme.**'.\n" +
 			"After an interruption, run it again. Dead letters, Web Push devices and presence logs remain.",
 		Flags: append(clientFlags(), dryRunFlag(), forceFlag()), Action: withClient(1, removeTopic),
 	})
@@ -74,7 +74,18 @@ func removeTopic(c *cli.Context, cl *client.Client, p *printer) error {
 		return protocol.Forbidden.Errorf("topic %s is a system topic and cannot be deleted", protocol.Quote(name))
 	}
 	lost := topicLoss(c, cl, name)
-	if err := announce(c, "Delete the topic?", lost.risk()); err != nil {
+	risk := lost.risk()
+	switch code := protocol.CodeOf(lost.err); {
+	case code == protocol.Unauthorized || code == protocol.BadTopic:
+		return lost.err
+	case protocol.IsSystemTopic(name) || c.Bool("dry-run") && len(lost.behind) == 0 && lost.Scheduled == 0:
+		risk = "" // the server refuses, or the result says the same
+	case code == protocol.Forbidden: // the permission erase does not allow counting
+		risk = "this deletes all events of " + name
+	case lost.err != nil && code != protocol.NoSuchTopic && !c.Bool("force"):
+		return fmt.Errorf("nothing was deleted, because the events could not be counted; --force continues without a count: %w", lost.err)
+	}
+	if err := announce(c, "Delete the topic?", risk); err != nil {
 		return err
 	}
 	if c.Bool("dry-run") {
@@ -83,7 +94,7 @@ func removeTopic(c *cli.Context, cl *client.Client, p *printer) error {
 	if err := cl.Admin().DeleteTopic(c.Context, name); err != nil {
 		return err
 	}
-	if protocol.CodeOf(lost.err) == protocol.Forbidden { // the permission erase does not allow counting
+	if protocol.CodeOf(lost.err) == protocol.Forbidden {
 		_, _ = fmt.Fprintln(c.App.ErrWriter, "deleted", name)
 		return nil
 	}
@@ -106,7 +117,6 @@ func topicLoss(c *cli.Context, cl *client.Client, name string) loss {
 	if lost.Events > 0 {
 		found, _ := findHolders(c.Context, cl, name)
 		lost.behind = found.behind(name)
-		lost.unfinished = len(lost.behind) > 0
 	}
 	return lost
 }

@@ -73,7 +73,7 @@ func (s *Service) prepareDevices(ctx context.Context) error {
 
 // requireKept returns a conflict if a more specific policy would remove the devices of a topic.
 func (s *Service) requireKept(topic string) error {
-	p := s.o.Catalog.Current().PolicyInForce(protocol.WebPushDevicesPrefix + topic)
+	p := s.o.Catalog.Current().Rule(protocol.WebPushDevicesPrefix + topic).InForce()
 	if !keepsDevices(p) {
 		return protocol.Conflict.Errorf("the retention policy %s would remove the devices of topic %s; delete that policy", p.Pattern, topic)
 	}
