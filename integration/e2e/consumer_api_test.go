@@ -161,15 +161,19 @@ func (s *workerSite) testRetention(t *testing.T) {
 	s.await(t, s.admin, path, `"state_reason":"retention will soon remove events`)
 	s.send(t, "few.a", "4", "5")
 	s.await(t, s.admin, path+"/dead-letters", `"data":"1"`)
-	s.want(t, 204, s.admin, "DELETE /v1/topics/few.a")
-	s.want(t, 202, s.admin, "POST "+path+"/dead-letters/redeliver")
 	var pulled string
-	s.nodes[0].Wait("the expired event, and a gap for the deleted ones", func() error {
-		if pulled += s.want(t, 200, s.worker, "POST "+path+`/pull {"wait":"1s"}`); !strings.Contains(pulled, `"data":"1"`) || !strings.Contains(pulled, `"reason":"deleted"`) {
-			return fmt.Errorf("got %s", pulled)
-		}
-		return nil
-	})
+	pullUntil := func(what, text string) {
+		s.nodes[0].Wait(what, func() error {
+			if pulled += s.want(t, 200, s.worker, "POST "+path+`/pull {"wait":"1s"}`); !strings.Contains(pulled, text) {
+				return fmt.Errorf("got %s", pulled)
+			}
+			return nil
+		})
+	}
+	s.want(t, 202, s.admin, "POST "+path+"/dead-letters/redeliver")
+	pullUntil("the expired event", `"data":"1"`)
+	s.want(t, 204, s.admin, "DELETE /v1/topics/few.a")
+	pullUntil("a gap for the deleted events", `"reason":"deleted"`)
 }
 
 func (s *workerSite) testRedelivery(t *testing.T) {
