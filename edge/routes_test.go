@@ -308,7 +308,7 @@ func TestEveryAdministrativeRouteIsAudited(t *testing.T) {
 	var log auditLog
 	s := newGuarded(t, "", log.attach, stubbed)
 	admin := bearer(token(t, ann(map[string][]string{"**": {"sub", "pub", "hist", "end"}, "$**": {"admin", "pull"}})))
-	application := regexp.MustCompile(`^GET |^DELETE .*/scheduled$|^POST .*/(events|end|tickets|pull|ack|nack|extend)$`)
+	application := regexp.MustCompile(`^GET |^DELETE .*/scheduled$|^POST .*/(events|end|tickets|pull|ack|nack|extend|policy-previews)$`)
 	for _, e := range endpointsOf(s) {
 		a := s.do(e.method, e.path, `{}`, admin...)
 		var want []string

@@ -67,13 +67,6 @@ func TestPolicyBodies(t *testing.T) {
 	}
 }
 
-func TestAPreviewIsNotAudited(t *testing.T) {
-	r := httptest.NewRequest(http.MethodPost, "/v1/policy-previews", nil)
-	if NewRoutes(PolicyRoutes(&policyStore{})).Find(r).Administers(r) {
-		t.Error("got a request that administers, want one that changes nothing")
-	}
-}
-
 func TestPreviewBodies(t *testing.T) {
 	for body, want := range map[string]string{
 		`{"put":[{"pattern":"a","max_events":2}],"patch":[{"pattern":"b"}],"delete":["c"]}`: "[{{a  2   } 0} {{b     } 1} {{c     } 2}]",

@@ -101,8 +101,12 @@ func (u *consoleUser) warnsOfAnOverride() {
 	u.asks(http.MethodPut, "/v1/policies/t.*.orders.*", `{"max_age":"30d"}`)
 	u.visits("policies")
 	u.presses("Add policy…")
-	u.fills("Topic or pattern", "t.umbrella.orders.*")
-	u.shows("dialog [role=status]", "")
+	for _, quiet := range []string{"t.umbrella.orders.*", "t.umbrella.."} { // one takes precedence, and one is unfinished
+		u.fills("Topic or pattern", "t.umbrella.**")
+		u.sees("does not apply to t.umbrella.orders.*")
+		u.fills("Topic or pattern", quiet)
+		u.shows("dialog [role=status]", "")
+	}
 	u.fills("Topic or pattern", "t.umbrella.**")
 	u.sees("does not apply to t.umbrella.orders.*, because the policy for t.*.orders.* takes precedence")
 }
