@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/retention"
 	"github.com/pushd/pushd/protocol/wire"
@@ -252,14 +251,14 @@ func TestWithoutKeysOnlyLocalHostNamesAreServed(t *testing.T) {
 }
 
 // broken is a broker that panics.
-type broken struct{ api.Topics }
+type broken struct{ storedTopics }
 
 func (broken) Topic(context.Context, string) (protocol.TopicInfo, error) { panic("oh no") }
 
 func TestAPanicCostsOneRequest(t *testing.T) {
 	log := make(logLines, 16)
 	s := newSite(t, func(o *Options) {
-		o.Topics = broken{o.Topics}
+		o.Topics = broken{}
 		o.Log = slog.New(slog.NewTextHandler(log, nil))
 	})
 	s.get("/v1/topics/a").wantProblem(protocol.Internal)

@@ -2,18 +2,6 @@ package topics
 
 import "slices"
 
-// CopyFunc returns copies of the topics whose names match. They are in name order, in which a table adds them fastest.
-func (tt *Table) CopyFunc(match func(name string) bool) []Topic {
-	matches, n := tt.mark(match)
-	list := make([]Topic, 0, n)
-	for slot := range tt.slotsFrom("") {
-		if matches[slot] {
-			list = append(list, tt.chunkOf(slot).view(slot, new(Topic)).clone())
-		}
-	}
-	return list
-}
-
 // RemoveFunc removes the topics whose names match, without searching the order for each.
 func (tt *Table) RemoveFunc(match func(name string) bool) {
 	matches, _ := tt.mark(match)

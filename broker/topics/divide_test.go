@@ -9,15 +9,17 @@ import (
 )
 
 func TestDividingATableKeepsLookupsAndOrder(t *testing.T) {
-	tt, want, got := NewTable(), map[bool][]string{}, map[bool][]string{}
+	tt, want, got := changingTable(), map[bool][]string{}, map[bool][]string{}
 	tt.hash = func(name string) uint64 { return xxhash.Sum64String(name) % 1000 }
 	moves := func(name string) bool { return name < "t.2" || name[len(name)-1]%2 == 0 } // empties whole blocks too
 	for i := range 3000 {
 		name := tt.Add(fmt.Sprint("t.", i)).Name
 		want[moves(name)] = append(want[moves(name)], name)
 	}
-	for _, topic := range tt.CopyFunc(moves) {
-		got[true] = append(got[true], topic.Name)
+	for slot := range tt.slotsFrom("") {
+		if name := tt.name(slot); moves(name) {
+			got[true] = append(got[true], name)
+		}
 	}
 	tt.RemoveFunc(moves)
 	for slot := range tt.slotsFrom("") {

@@ -5,15 +5,6 @@ import (
 	"time"
 )
 
-// access is what the callers of a table may do at present.
-type access int
-
-const (
-	unmanaged access = iota // each says so by the method that it calls
-	reading
-	changing
-)
-
 // loan is a packed topic that was loaded during the present change.
 type loan struct {
 	topic *Topic
@@ -22,14 +13,14 @@ type loan struct {
 
 // BeginChange must follow the taking of the write lock. Until [Table.EndChange], every lookup and walk returns the topic
 // itself, and its caller may change it.
-func (tt *Table) BeginChange() { tt.access = changing }
+func (tt *Table) BeginChange() { tt.changing = true }
 
 // EndChange must precede the release of the write lock. It unloads the topics that were only looked at, and packs some
 // others. Until [Table.BeginChange], no method loads a topic.
 func (tt *Table) EndChange(now func() time.Time) {
 	tt.settleLoans()
 	tt.packSome(now)
-	tt.access = reading
+	tt.changing = false
 }
 
 // get returns the topic in a slot, nil if the slot is free. It loads a packed one, or copies it.
@@ -43,7 +34,7 @@ func (tt *Table) get(slot uint32, load bool) *Topic {
 		return t
 	}
 	t.Name = strings.Clone(t.Name) // it would keep all packed names alive
-	if tt.access == changing {
+	if tt.changing {
 		tt.lend(c, t)
 	} else {
 		tt.load(c, t)
@@ -100,7 +91,7 @@ func (w *walker) show(slot uint32, visit func(*Topic) bool) bool {
 		w.scratch = new(Topic)
 	}
 	t := c.packed.decode(slot, w.scratch)
-	if tt.access != changing {
+	if !tt.changing {
 		return visit(t)
 	}
 	tt.lend(c, t)

@@ -27,7 +27,7 @@ func (r *Losses) Each(tt *Table, after uint64, visit func(*Topic)) {
 		if l.position <= after || seen[l.slot] {
 			continue
 		}
-		if t := tt.Peek(l.slot); t != nil {
+		if t := tt.At(l.slot); t != nil {
 			seen[l.slot] = true
 			visit(t)
 		}

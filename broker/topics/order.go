@@ -131,7 +131,7 @@ func (tt *Table) prefetch(slots []uint32) (sum byte) {
 // Ascend visits the topics in the order of their names, from a name on, until visit returns false.
 func (tt *Table) Ascend(from string, visit func(*Topic) bool) {
 	for slot := range tt.slotsFrom(from) {
-		if !visit(tt.Peek(slot)) {
+		if !visit(tt.At(slot)) {
 			return
 		}
 	}

@@ -17,19 +17,19 @@ func packAll(tt *Table) {
 }
 
 func TestPackingKeepsEveryTopic(t *testing.T) {
-	chance, tt, want := rand.New(rand.NewPCG(1, 2)), NewTable(), map[string]Topic{}
+	chance, tt, want := rand.New(rand.NewPCG(1, 2)), changingTable(), map[string]Topic{}
 	tt.hash = func(name string) uint64 { return xxhash.Sum64String(name) % 500 }
 	for step := range 6000 {
 		name := fmt.Sprint(strings.Repeat("n", 251), 1000+chance.IntN(1000))
 		var got Topic
-		if topic := tt.Lookup(name); topic != nil {
+		if topic := tt.Find(name); topic != nil {
 			got = *topic
 		}
 		if got.chain = want[name].chain; !reflect.DeepEqual(got, want[name]) {
 			t.Fatalf("step %d: got %+v, want %+v", step, got, want[name])
 		}
 		if got.Name != "" && chance.IntN(3) == 0 {
-			tt.Remove(tt.Lookup(name))
+			tt.Remove(tt.Find(name))
 			delete(want, name)
 			continue
 		}
@@ -48,7 +48,7 @@ func TestPackingKeepsEveryTopic(t *testing.T) {
 
 func TestRemovedTopicsReturnTheirMemory(t *testing.T) {
 	const n = 50_000
-	tt, before := NewTable(), liveHeap()
+	tt, before := changingTable(), liveHeap()
 	for i := range n {
 		tt.Add(fmt.Sprint("job.", i))
 	}
@@ -63,7 +63,7 @@ func TestRemovedTopicsReturnTheirMemory(t *testing.T) {
 }
 
 func TestTheNewestRecordNeedsNoSearch(t *testing.T) {
-	tt := NewTable()
+	tt := changingTable()
 	topic := tt.Add("a")
 	topic.Epoch, topic.Last = 5, 3
 	for _, position := range []uint64{5, 100, 9000} {

@@ -21,8 +21,6 @@ const (
 	PackIdle   Packing = iota // those without recent events
 	PackAlways                // all of them, at the end of each change; for tests
 	PackNever                 // for tests
-
-	packEmpty // those without events, and only in [Table.Pack]
 )
 
 // packer is the part of a table that decides when to pack.

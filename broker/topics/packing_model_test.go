@@ -43,7 +43,7 @@ func (e edit) topic(tt *Table, f func(*Topic)) {
 	case 0:
 		ifNamed(tt.Find(e.name))
 	case 1:
-		ifNamed(tt.Lookup(e.name))
+		ifNamed(tt.Find(e.name))
 	case 2:
 		tt.Ascend(e.name, ifNamed)
 	case 3:
@@ -114,9 +114,9 @@ func observe(tt *Table, s Search) map[string][]string {
 	}
 	pattern, _ := protocol.ParseSelector("*.1.*")
 	tt.Changed(&s, pattern, new(math.MaxInt), all("Changed"))
-	for _, t := range tt.Copy() {
+	for _, t := range copyOf(tt) {
 		if t.Name != "" {
-			noting("Lookup")(tt.Lookup(t.Name))
+			noting("Find")(tt.Find(t.Name))
 		}
 	}
 	return seen
@@ -124,7 +124,7 @@ func observe(tt *Table, s Search) map[string][]string {
 
 func TestATableThatPacksEqualsOneThatDoesNot(t *testing.T) {
 	chance, end := rand.New(rand.NewPCG(3, 4)), uint64(0)
-	tables := []*Table{NewPackingTable(PackNever), NewPackingTable(PackIdle), NewPackingTable(PackAlways)}
+	tables := []*Table{NewTable(PackNever), NewTable(PackIdle), NewTable(PackAlways)}
 	for _, tt := range tables {
 		tt.hash = func(name string) uint64 { return xxhash.Sum64String(name) % 2000 }
 	}
@@ -188,7 +188,7 @@ func encode(v *View) (b []byte) {
 }
 
 func TestAViewDoesNotChangeWithItsTable(t *testing.T) {
-	tt := NewPackingTable(PackIdle)
+	tt := NewTable(PackIdle)
 	round := func(n uint64) {
 		for i := range uint64(4 * packSlack) {
 			change(tt, func() {
@@ -209,10 +209,10 @@ func TestAViewDoesNotChangeWithItsTable(t *testing.T) {
 
 func TestReadingAllTopicsEqualsReadingEach(t *testing.T) {
 	const n = 3*ChunkSlots + 10
-	source := fill(NewPackingTable(PackIdle), n)
+	source := fill(NewTable(PackIdle), n)
 	change(source, func() { storeEvent(source, strings.Repeat("n", protocol.MaxTopicBytes), n+1) })
 	state := encode(source.View())
-	each, all, visited := NewTable(), NewPackingTable(PackIdle), 0
+	each, all, visited := changingTable(), NewTable(PackIdle), 0
 	for r := wire.NewBinaryReader(state); len(r.Rest()) > 0; {
 		each.Read(r)
 	}
@@ -221,4 +221,13 @@ func TestReadingAllTopicsEqualsReadingEach(t *testing.T) {
 	if loaded := loadedTopicsOf(all); visited != n+1 || loaded >= ChunkSlots {
 		t.Errorf("got %d topics, %d of them loaded, want %d, and only those of the last chunk", visited, loaded, n+1)
 	}
+}
+
+// copyOf returns copies of all topics in the order of their slots. For a free slot it has a topic without a name.
+func copyOf(tt *Table) []Topic {
+	list := make([]Topic, tt.Used)
+	for t := range tt.View().All() {
+		list[t.Slot] = t.clone()
+	}
+	return list
 }

@@ -60,7 +60,7 @@ func liveHeap() int64 {
 func TestBytesFollowsTheHeapAndAnIdleTopicTakesItsNameAnd60(t *testing.T) {
 	const n = 70_000
 	before := liveHeap()
-	tt := NewPackingTable(PackIdle)
+	tt := NewTable(PackIdle)
 	check := func(state string, most int64) {
 		t.Helper()
 		heap := liveHeap() - before
@@ -87,7 +87,7 @@ func TestBytesFollowsTheHeapAndAnIdleTopicTakesItsNameAnd60(t *testing.T) {
 
 func TestAReplayAndAPassPackAsTheyGo(t *testing.T) {
 	const n = 4 * busyPositions
-	tt := fill(NewPackingTable(PackIdle), n)
+	tt := fill(NewTable(PackIdle), n)
 	if got, most := loadedTopicsOf(tt), busyPositions+4*ChunkSlots; got < busyPositions || got > most {
 		t.Errorf("after a replay: got %d loaded topics, want %d to %d", got, busyPositions, most)
 	}
@@ -104,7 +104,7 @@ func TestAReplayAndAPassPackAsTheyGo(t *testing.T) {
 
 func TestBusyTopicsStayLoadedAndCauseNoPacking(t *testing.T) {
 	const busy = 2 * packSlack
-	tt := fill(NewPackingTable(PackIdle), ChunkSlots)
+	tt := fill(NewTable(PackIdle), ChunkSlots)
 	rest(tt)
 	packed := tt.chunks[0].packed
 	for i := range 3 * busyPositions {
@@ -121,7 +121,7 @@ func TestBusyTopicsStayLoadedAndCauseNoPacking(t *testing.T) {
 }
 
 func TestWalkingPackedTopicsAllocatesNothingForEach(t *testing.T) {
-	tt := fill(NewPackingTable(PackIdle), 4*ChunkSlots)
+	tt := fill(NewTable(PackIdle), 4*ChunkSlots)
 	rest(tt)
 	walk := func() { tt.Walk("", func(*Topic) bool { return true }) }
 	for name, f := range map[string]func(){"a reader": walk, "a writer": func() { change(tt, walk) }} {
@@ -132,7 +132,7 @@ func TestWalkingPackedTopicsAllocatesNothingForEach(t *testing.T) {
 }
 
 func BenchmarkWalkInTheOrderOfNames(b *testing.B) {
-	tt := fill(NewPackingTable(PackIdle), 1_000_000)
+	tt := fill(NewTable(PackIdle), 1_000_000)
 	rest(tt)
 	for b.Loop() {
 		tt.Walk("", func(t *Topic) bool { return t.Name[0] == 'u' })

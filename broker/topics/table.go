@@ -16,8 +16,8 @@ import (
 // topic is used again. The old topic's records are then told from the new one's by their position: they are before its
 // epoch.
 //
-// Idle topics are packed, so a pointer to a topic is valid only until the lock is released. In a table from
-// [NewPackingTable], all lookups follow one rule: between [Table.BeginChange] and [Table.EndChange] they return the topic
+// Idle topics are packed, so a pointer to a topic is valid only until the lock is released. All lookups follow one
+// rule: between [Table.BeginChange] and [Table.EndChange] they return the topic
 // itself, and otherwise they may return a copy.
 type Table struct {
 	chunks    []*chunk // nil: all its slots are free
@@ -32,18 +32,18 @@ type Table struct {
 	order [][]uint32
 
 	packer
-	access access
-	loans  []loan
-	spare  atomic.Pointer[loadedTopics] // empty; saves a pass over packed topics an allocation for each
-	bytes  atomic.Int64                 // of the chunks and their packed topics
+	changing bool // between BeginChange and EndChange
+	loans    []loan
+	spare    atomic.Pointer[loadedTopics] // empty; saves a pass over packed topics an allocation for each
+	bytes    atomic.Int64                 // of the chunks and their packed topics
 
 	loadedBytes atomic.Int64 // of the loaded topics
 	nameBytes   int64        // the lengths of all names
 }
 
-// NewPackingTable returns a table for a caller that brackets all changes with [Table.BeginChange] and [Table.EndChange].
-func NewPackingTable(packing Packing) *Table {
-	return &Table{hash: xxhash.Sum64String, packer: packer{packing: packing}, access: reading}
+// NewTable returns a table for a caller that brackets all changes with [Table.BeginChange] and [Table.EndChange].
+func NewTable(packing Packing) *Table {
+	return &Table{hash: xxhash.Sum64String, packer: packer{packing: packing}}
 }
 
 func (tt *Table) Len() int { return tt.count }
@@ -58,10 +58,7 @@ func (tt *Table) chunkOf(slot uint32) *chunk {
 func (tt *Table) name(slot uint32) string { return tt.chunks[slot/ChunkSlots].name(slot) }
 
 // At returns the topic in a slot, nil if the slot is free.
-func (tt *Table) At(slot uint32) *Topic { return tt.get(slot, tt.access != reading) }
-
-// Peek is [Table.At] for a caller that does not change a topic without events.
-func (tt *Table) Peek(slot uint32) *Topic { return tt.get(slot, tt.access == changing) }
+func (tt *Table) At(slot uint32) *Topic { return tt.get(slot, tt.changing) }
 
 // Name returns the name of the topic in a slot, "" if the slot is free.
 func (tt *Table) Name(slot uint32) string {
@@ -90,9 +87,6 @@ func (tt *Table) Loaded(slot uint32) *Topic { return tt.chunkOf(slot).loadedAt(s
 // Find returns the topic of a name, nil if there is none.
 func (tt *Table) Find(name string) *Topic { return tt.At(tt.SlotOf(name)) }
 
-// Lookup is [Table.Find] for a caller that does not change a topic without events.
-func (tt *Table) Lookup(name string) *Topic { return tt.Peek(tt.SlotOf(name)) }
-
 // findID returns the topic whose name has a hash and an id, nil if there is none.
 func (tt *Table) findID(hash uint64, id segment.TopicID) *Topic {
 	slot, ok := tt.byHash.get(hash)
@@ -102,7 +96,7 @@ func (tt *Table) findID(hash uint64, id segment.TopicID) *Topic {
 	for slot != segment.NoSlot && segment.IDOf(tt.name(slot)) != id {
 		slot = tt.nextInChain(slot)
 	}
-	return tt.Peek(slot)
+	return tt.At(slot)
 }
 
 // SlotOf returns the slot of a topic, [segment.NoSlot] if there is none of that name.
@@ -222,7 +216,7 @@ func (tt *Table) All() iter.Seq[*Topic] {
 // Of returns the topic of record i of an index, nil if the topic was forgotten.
 func (tt *Table) Of(x *segment.Index, i int) *Topic {
 	if !x.Sealed() {
-		return tt.Peek(x.Owner(i))
+		return tt.At(x.Owner(i))
 	}
 	hash, id, ok := x.KeyOf(i)
 	if !ok {
@@ -254,7 +248,7 @@ func (tt *Table) NoteStored(t *Topic, position uint64) {
 	tt.chunkOf(t.Slot).active, tt.end = position, position
 }
 
-// NoteLost notes that a topic can have lost events up to a position: see [Table.EachLost].
+// NoteLost notes that a topic can have lost events up to a position: see [Table.EachWithGap].
 func (tt *Table) NoteLost(t *Topic, position uint64) {
 	c := tt.chunkOf(t.Slot)
 	c.lost, c.active = max(c.lost, position), max(c.active, position, t.LastPosition)
@@ -270,17 +264,3 @@ func (tt *Table) NoteLost(t *Topic, position uint64) {
 
 // Unindexed returns the position up to which indexes may lack records of topics that were forgotten and have returned.
 func (tt *Table) Unindexed() uint64 { return tt.unindexed }
-
-// EachLost visits the topics that have lost events after a position. It skips most of the others.
-func (tt *Table) EachLost(after uint64, visit func(*Topic)) {
-	tt.EachWithGap(&Search{After: after}, new(uint64(math.MaxUint64)), func(t *Topic) { visit(tt.Peek(t.Slot)) })
-}
-
-// Copy returns copies of all topics in the order of their slots. For a free slot it has a topic without a name.
-func (tt *Table) Copy() []Topic {
-	list := make([]Topic, tt.Used)
-	for t := range tt.View().All() {
-		list[t.Slot] = t.clone()
-	}
-	return list
-}

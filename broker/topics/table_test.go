@@ -18,7 +18,7 @@ func TestTheTopicTableFindsItsTopicsOnly(t *testing.T) {
 }
 
 func checkTable(r *rapid.T, hash func(string) uint64) {
-	tt, want := NewTable(), map[string]uint32{}
+	tt, want := changingTable(), map[string]uint32{}
 	tt.hash = hash
 	name := func(r *rapid.T) string { return fmt.Sprint("t", rapid.IntRange(0, 40).Draw(r, "name")) }
 	r.Repeat(map[string]func(*rapid.T){
@@ -45,7 +45,7 @@ func checkTable(r *rapid.T, hash func(string) uint64) {
 }
 
 func TestTopicsStandInTheOrderOfTheirNames(t *testing.T) {
-	tt, names := NewTable(), map[string]bool{}
+	tt, names := changingTable(), map[string]bool{}
 	chance := rand.New(rand.NewPCG(1, 2))
 	for i := range 20_000 {
 		name := fmt.Sprint("t.", chance.IntN(6000))
@@ -73,4 +73,9 @@ func TestTopicsStandInTheOrderOfTheirNames(t *testing.T) {
 	}
 }
 
-func NewTable() *Table { return &Table{hash: xxhash.Sum64String, packer: packer{packing: packEmpty}} }
+// changingTable returns a table in the middle of a change.
+func changingTable() *Table {
+	tt := NewTable(PackIdle)
+	tt.BeginChange()
+	return tt
+}
