@@ -86,7 +86,7 @@ func (cfg DevConfig) firstNode() Config {
 	c.NodeName, c.Join, c.Version, c.Log = cmp.Or(c.NodeName, "n1"), nil, cfg.Version, cfg.Log
 	c.PortOffset, c.dev = c.PortOffset+cfg.Ports, true
 	if cfg.servesDemoApp() {
-		c.PusherApps = []pusher.App{demoApp()}
+		c.PusherApps = []pusher.App{DemoApp()}
 	}
 	return c
 }
@@ -169,4 +169,4 @@ func (cfg DevConfig) servesDemoApp() bool {
 	return c == nil || len(c.PusherApps) == 0 && loopback(c.withDefaults().ClientAddr)
 }
 
-func demoApp() pusher.App { return pusher.App{ID: "app-id", Key: "app-key", Secret: "app-secret"} }
+func DemoApp() pusher.App { return pusher.App{ID: "app-id", Key: "app-key", Secret: "app-secret"} }

@@ -34,7 +34,7 @@ func printDev(cfg DevConfig, settings Config, login devLogin, nodes []*Node, too
 		_, _ = fmt.Fprintf(out, "  also       %s\n", n.ClientURL())
 	}
 	if cfg.servesDemoApp() {
-		app := demoApp()
+		app := DemoApp()
 		_, _ = fmt.Fprintf(out, "  Pusher     id %s, key %s, secret %s; see %s/docs/pusher\n", app.ID, app.Key, app.Secret, first)
 	}
 	if c := settings.withDefaults(); loopback(c.ClientAddr) && loopback(c.PeerAddr) && loopback(c.GossipAddr) && (c.HealthAddr == "" || loopback(c.HealthAddr)) {

@@ -17,32 +17,34 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cluster/placement"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/raftstore"
 )
 
-// network replaces the operating system's network, disk and clock. Simulations
+// Machine replaces the operating system's network, disk and clock. Simulations
 // of whole clusters run on one in memory.
-type network struct {
-	listen    func(addr string) (net.Listener, error)
-	dial      func(ctx context.Context, addr string) (net.Conn, error)
-	transport memberlist.Transport
+type Machine struct {
+	Listen    func(addr string) (net.Listener, error)
+	Dial      func(ctx context.Context, addr string) (net.Conn, error)
+	Transport memberlist.Transport
 
-	endpoints http.RoundTripper        // of webhooks
-	store     func(*raftstore.Options) // changes how the log is stored
-	broker    func(*broker.Options)    // changes how the partitions are stored
-	sync      func(*os.File) error     // replaces the syncs of the data directory
+	Endpoints http.RoundTripper        // of webhooks
+	Store     func(*raftstore.Options) // changes how the log is stored
+	Broker    func(*broker.Options)    // changes how the partitions are stored
+	Sync      func(*os.File) error     // replaces the syncs of the data directory
 
-	wall func() time.Time // nil: time.Now
+	Wall      func() time.Time // nil: time.Now
+	Protocols peer.Protocols   // stands in for another release; zero means this one
 }
 
 // wallClock returns this machine's clock, which may jump.
 func (c *Config) wallClock() func() time.Time {
-	if c.network.wall == nil {
+	if c.Machine.Wall == nil {
 		return time.Now
 	}
-	return c.network.wall
+	return c.Machine.Wall
 }
 
 // checkHost validates the settings that fit the node to its host.
@@ -114,8 +116,8 @@ func (c *Config) advertised() string {
 }
 
 func (c *Config) listen(addr, flag string) (net.Listener, error) {
-	if c.network.listen != nil {
-		return c.network.listen(addr)
+	if c.Machine.Listen != nil {
+		return c.Machine.Listen(addr)
 	}
 	return listen(addr, flag)
 }

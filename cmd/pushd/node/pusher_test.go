@@ -18,7 +18,7 @@ func TestAPusherAppAloneClosesTheNativeAPI(t *testing.T) {
 		{addr: "127.0.0.1:7340", insecure: true},
 		{addr: "127.0.0.1:7340", dev: true},
 	} {
-		cfg := Config{ClientAddr: c.addr, InsecureNoAuth: c.insecure, dev: c.dev, PusherApps: []pusher.App{demoApp()}}.withDefaults()
+		cfg := Config{ClientAddr: c.addr, InsecureNoAuth: c.insecure, dev: c.dev, PusherApps: []pusher.App{DemoApp()}}.withDefaults()
 		if err := cfg.Check(); err != nil {
 			t.Fatalf("%+v: %v", c, err)
 		}
@@ -29,7 +29,7 @@ func TestAPusherAppAloneClosesTheNativeAPI(t *testing.T) {
 }
 
 func TestAReloadAddsNoPusherAppBesideAnOpenAPI(t *testing.T) {
-	fresh := &Config{PusherApps: []pusher.App{demoApp()}}
+	fresh := &Config{PusherApps: []pusher.App{DemoApp()}}
 	for started, accepted := range map[*Config]bool{{}: false, {InsecureNoAuth: true}: true, {AuthKeysFile: "keys"}: true, fresh: true} {
 		if err := started.CheckReload(fresh); (err == nil) != accepted {
 			t.Errorf("%+v: got %v, want accepted to be %v", *started, err, accepted)

@@ -47,7 +47,7 @@ func TestADiskThatFailsAtAnyPointOfTheStartEndsTheNode(t *testing.T) {
 		dying := &dyingDisk{}
 		dying.syncsLeft.Store(syncs)
 		cfg := Config{DataDir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)}
-		cfg.network.store = func(o *raftstore.Options) { o.SegmentBytes, o.FS = 256<<10, dying }
+		cfg.Machine.Store = func(o *raftstore.Options) { o.SegmentBytes, o.FS = 256<<10, dying }
 		result := make(chan error, 1)
 		ended[syncs] = result
 		go func() { result <- Run(t.Context(), cfg, nil) }()

@@ -17,8 +17,8 @@ type Range struct {
 // ForCLI returns the range of package cli. A block has the ports of three nodes with one --port-offset.
 func ForCLI() *Range { return &Range{first: 20_000, end: 30_000, blockSize: 23} }
 
-// ForNode returns the range of package node. A block is one port.
-func ForNode() *Range { return &Range{first: 30_000, end: 32_700, blockSize: 1} }
+// ForSimulation returns the range of package simulation. A block is one port.
+func ForSimulation() *Range { return &Range{first: 30_000, end: 32_700, blockSize: 1} }
 
 // Take returns the first port of a block on which nobody listens.
 func (r *Range) Take() (int, error) {
