@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/brokertest"
 )
 
 const largeRoom = 5000
@@ -27,10 +27,10 @@ func TestTheChangesOfOneLookTakeOneEntryAndNoProducer(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPartition(t, 0)
 			p.check(p.newWriter().update(t.Context(), crowd(members), true, true))
-			c, err := command.Decode(p.lastEntry, nil)
+			events, err := brokertest.Proposals(p.lastEntry)
 			p.check(err)
-			if len(c.Proposals) != 1+members || c.Proposals[0].Producer != nil {
-				t.Errorf("%d members: got an entry of %d events with the producer %v, want all and none", members, len(c.Proposals), c.Proposals[0].Producer)
+			if len(events) != 1+members || events[0].Producer != nil {
+				t.Errorf("%d members: got an entry of %d events with the producer %v, want all and none", members, len(events), events[0].Producer)
 			}
 		})
 	}

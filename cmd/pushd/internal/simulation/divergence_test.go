@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/brokertest"
 	"github.com/pushd/pushd/protocol"
 )
 
@@ -20,12 +20,12 @@ func (s *sim) diverge(kept map[int]map[string]uint64) {
 	time.Sleep(5 * time.Second)
 	lastPosition := map[string]uint64{"a": 100, "b": 200}
 	for i, topics := range kept {
-		var trim command.Trim
+		upTo := map[string]uint64{}
 		for name, events := range topics {
-			trim.Topics = append(trim.Topics, command.TrimmedTopic{Name: name, UpTo: lastPosition[name] - events})
+			upTo[name] = lastPosition[name] - events
 		}
-		for trim.Sequence = 1; trim.Sequence < 5; trim.Sequence++ { // only that of the log's policies has an effect
-			s.node(i).Broker.Partition(0).Apply(0, trim.Encode())
+		for sequence := uint64(1); sequence < 5; sequence++ { // only that of the log's policies has an effect
+			s.node(i).Broker.Partition(0).Apply(0, brokertest.TrimEntry(sequence, upTo))
 		}
 	}
 	s.fillTopic("c", 1) // the replicas get their log index back

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/brokertest"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -42,7 +42,7 @@ func (s *sim) checkOwners(i int) error {
 	for p, r := range n.probe().Replicas() {
 		part := fmt.Sprintf("part/p%04d", p)
 		owned[part], owned[part+"/removed"], owned[part+"/ids.tmp"] = true, true, true
-		owned[part+"/"+segment.Name(n.Broker.Position(p)+1)] = true // it has no event yet
+		owned[part+"/"+brokertest.SegmentName(n.Broker.Position(p)+1)] = true // it has no event yet
 		errs = append(errs, ownSnapshot(owned, dir, r.Group))
 	}
 	errs = append(errs, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {

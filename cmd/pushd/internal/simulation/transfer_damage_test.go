@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/brokertest"
 )
 
 func TestALeaderRepairsTheActiveSegmentThatAFollowerRejects(t *testing.T) {
@@ -20,7 +20,7 @@ func TestALeaderRepairsTheActiveSegmentThatAFollowerRejects(t *testing.T) {
 			if r, _ := s.node(i).probe().Replica(1); !r.IsLeader() {
 				continue
 			}
-			path := filepath.Join(s.dataOf(i), "part", "p0001", segment.Name(1))
+			path := filepath.Join(s.dataOf(i), "part", "p0001", brokertest.SegmentName(1))
 			b, err := os.ReadFile(path)
 			if err != nil {
 				t.Fatal(err)
