@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/internal/copies"
+	"github.com/pushd/pushd/broker/internal/matching"
 	"github.com/pushd/pushd/broker/internal/replica"
-	"github.com/pushd/pushd/broker/matching"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/sleep"
 )

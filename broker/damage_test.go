@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/command"
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/command"
+	"github.com/pushd/pushd/broker/internal/segment"
 	"github.com/pushd/pushd/protocol"
 )
 

@@ -2,7 +2,7 @@ package broker
 
 import (
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/command"
 )
 
 // EncodeLostQuorum returns the log entry with which a partition goes on without the replicas that had its quorum.

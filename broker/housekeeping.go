@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/command"
 	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/broker/internal/space"
 	"github.com/pushd/pushd/protocol/sleep"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/command"
 	"github.com/pushd/pushd/broker/internal/replica"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/command"
 )
 
 func TestWaitingSubmissionsShareAnEntryUpToItsLimits(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/command"
 )
 
 // commitGate implements [Options.CommitInterval]. It holds the publishes of the partitions that this node leads until

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/command"
 	"github.com/pushd/pushd/protocol"
 )
 

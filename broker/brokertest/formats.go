@@ -1,8 +1,8 @@
 package brokertest
 
 import (
-	"github.com/pushd/pushd/broker/command"
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/command"
+	"github.com/pushd/pushd/broker/internal/segment"
 )
 
 // SegmentName returns the name of the segment file that begins at a position.

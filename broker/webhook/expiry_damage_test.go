@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/segment"
 	"github.com/pushd/pushd/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/command"
 	"github.com/pushd/pushd/protocol/retention"
 )
 

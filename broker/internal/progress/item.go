@@ -1,6 +1,6 @@
 package progress
 
-import "github.com/pushd/pushd/broker/segment"
+import "github.com/pushd/pushd/broker/internal/segment"
 
 // Item is an unfinished event. If it is a stream, it also stands for all later events of its topic.
 type Item struct {

@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/command"
 )
 
 // NewChecksums lists the checksums of full segments that are not in the log yet.

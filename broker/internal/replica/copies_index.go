@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/pushd/pushd/broker/internal/copies"
-	"github.com/pushd/pushd/broker/segment"
-	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/broker/internal/segment"
+	"github.com/pushd/pushd/broker/internal/topics"
 )
 
 const (

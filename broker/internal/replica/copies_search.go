@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/pushd/pushd/broker/internal/copies"
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/segment"
 	"github.com/pushd/pushd/protocol"
 )
 

@@ -3,7 +3,7 @@ package replica
 import (
 	"strings"
 
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/segment"
 	"github.com/pushd/pushd/protocol"
 )
 

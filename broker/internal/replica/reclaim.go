@@ -10,7 +10,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/segment"
 	"github.com/pushd/pushd/protocol/sleep"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/command"
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/command"
+	"github.com/pushd/pushd/broker/internal/segment"
 )
 
 // divide stores 1,000 bytes for each side of a split, and keeps the child's side out of the replica.

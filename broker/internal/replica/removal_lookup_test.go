@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/command"
 )
 
 func TestAnEventOfUnknownEpochIsDeletedOnlyWithItsTopicsLastEpoch(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/topics"
+	"github.com/pushd/pushd/broker/internal/topics"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/retention"
 )

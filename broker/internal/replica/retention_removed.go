@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/segment"
 )
 
 // removedFile lists the segments that retention has removed but that the last snapshot may still name. A missing

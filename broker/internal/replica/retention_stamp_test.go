@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/command"
+	"github.com/pushd/pushd/broker/internal/command"
 	"github.com/pushd/pushd/protocol"
 )
 

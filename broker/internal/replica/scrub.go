@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/segment"
 	"github.com/pushd/pushd/protocol/sleep"
 )
 

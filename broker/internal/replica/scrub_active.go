@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/segment"
 )
 
 // Suspect makes a replica verify its unsealed segments soon. Call it when another replica rejects its snapshot: the

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/pushd/pushd/broker/command"
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/command"
+	"github.com/pushd/pushd/broker/internal/segment"
 	"github.com/pushd/pushd/protocol"
 )
 

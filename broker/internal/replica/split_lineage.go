@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/command"
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/command"
+	"github.com/pushd/pushd/broker/internal/segment"
 	"github.com/pushd/pushd/protocol/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pushd/pushd/broker/internal/replica"
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/segment"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )

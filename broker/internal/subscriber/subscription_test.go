@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushd/pushd/broker/segment"
+	"github.com/pushd/pushd/broker/internal/segment"
 	"github.com/pushd/pushd/protocol"
 )
 

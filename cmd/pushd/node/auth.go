@@ -4,7 +4,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/cmd/pushd/internal/datadir"
 	"github.com/pushd/pushd/edge/auth"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/cmd/pushd/internal/datadir"
 	"github.com/pushd/pushd/cmd/pushd/internal/testfile"
 	"github.com/pushd/pushd/cmd/pushd/recovery"
 )

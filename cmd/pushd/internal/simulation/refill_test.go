@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
-	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/cmd/pushd/internal/datadir"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 	"github.com/pushd/pushd/raftstore"

@@ -17,8 +17,8 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cluster/placement"
-	"github.com/pushd/pushd/cmd/pushd/datadir"
 	"github.com/pushd/pushd/cmd/pushd/internal/control"
+	"github.com/pushd/pushd/cmd/pushd/internal/datadir"
 	"github.com/pushd/pushd/cmd/pushd/node"
 	"github.com/pushd/pushd/integration/memnet"
 	"github.com/pushd/pushd/integration/oracle"

@@ -74,7 +74,7 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"(p.certain || p.late == nil || p.late.current.Load())", "true", "without hist",
 	},
 	{
-		"a confirmation of any age counts as current", "broker/leaders/current.go",
+		"a confirmation of any age counts as current", "broker/internal/leaders/current.go",
 		"!c.at.Before(since) && ", "", "said up_to_date",
 	},
 	{
@@ -156,7 +156,7 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 		"removals: a deletion leaves dead letters", "broker/internal/copies/index.go", "if o.isDeletion() {", "if false {", "a dead letter has the removed event",
 	},
 	{
-		"removals: a feed keeps an erased event", "broker/feed/feed.go", "2*Tick - Keep", "-100 * Keep", "a read at n4-0 has the removed event",
+		"removals: a feed keeps an erased event", "broker/internal/feed/feed.go", "2*Tick - Keep", "-100 * Keep", "a read at n4-0 has the removed event",
 	},
 	{
 		"mistakes: a denied access counts as damage", "raftstore/wal/open.go", "case !errors.Is(missing, ErrDamaged):", "case missing == nil:", "unreadable_wal.newest",

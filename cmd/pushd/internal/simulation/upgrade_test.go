@@ -9,7 +9,7 @@ import (
 
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cluster/peer"
-	"github.com/pushd/pushd/cmd/pushd/datadir"
+	"github.com/pushd/pushd/cmd/pushd/internal/datadir"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/internode"
 	"github.com/pushd/pushd/raftstore/disk/memdisk"
