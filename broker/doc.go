@@ -35,7 +35,7 @@
 //	feed      copies of partitions elsewhere    matching  which patterns cover a topic
 //	leaders   which node leads a partition, and how far it is
 //
-// Package webhook is built on this package: it delivers events to HTTP endpoints, and its progress is kept by
+// Package dispatch is built on this package: it delivers events to HTTP endpoints, and its progress is kept by
 // consumers.
 //
 // # Concurrency

@@ -11,7 +11,7 @@ var maySync = map[string]string{
 	"protocol/durable":                  "it decides what a failure means",
 	"raftstore":                         "its files are those of package disk",
 	"broker/internal/delivery":          "the dispatcher's Sync concerns no file",
-	"broker/webhook":                    "the same",
+	"broker/dispatch":                   "the same",
 	"cmd/pushd/cli":                     "a backup is not in the data directory",
 	"cmd/pushd/internal/config/keyfile": "nor is a key",
 	"integration":                       "it has no node's files open",

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/webhook"
+	"github.com/pushd/pushd/broker/dispatch"
 	"github.com/pushd/pushd/cluster"
 	"github.com/pushd/pushd/cluster/presence"
 	"github.com/pushd/pushd/cmd/pushd/internal/clock"
@@ -44,7 +44,7 @@ type Probe struct {
 	Presence    *presence.Presence
 	RecentLog   http.Handler
 	Revocations api.Revocations
-	Webhooks    *webhook.Dispatcher
+	Webhooks    *dispatch.Dispatcher
 	Fatal       <-chan error // why the node cannot go on
 
 	n *Node

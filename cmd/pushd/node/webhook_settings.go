@@ -1,16 +1,16 @@
 package node
 
-import "github.com/pushd/pushd/broker/webhook"
+import "github.com/pushd/pushd/broker/dispatch"
 
 // checkWebhooks validates the settings for outbound requests.
 func (c Config) checkWebhooks() error {
-	if err := webhook.CheckProxy(c.WebhookProxy); err != nil {
+	if err := dispatch.CheckProxy(c.WebhookProxy); err != nil {
 		return &ConfigError{"webhook-proxy", err.Error()}
 	}
-	if err := webhook.CheckOrigin(c.WebhookOrigin); err != nil {
+	if err := dispatch.CheckOrigin(c.WebhookOrigin); err != nil {
 		return &ConfigError{"webhook-origin", err.Error()}
 	}
-	if err := webhook.CheckAllowHosts(c.WebhookAllowHosts); err != nil {
+	if err := dispatch.CheckAllowHosts(c.WebhookAllowHosts); err != nil {
 		return &ConfigError{"webhook-allow-host", err.Error()}
 	}
 	_, err := trustedEndpoints(c.WebhookCAFile)

@@ -5,7 +5,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/pushd/pushd/broker"
-	"github.com/pushd/pushd/broker/webhook"
+	"github.com/pushd/pushd/broker/dispatch"
 	"github.com/pushd/pushd/edge/pusher"
 )
 
@@ -54,7 +54,7 @@ func perApp(name, unit, help string, counter bool, value func(pusher.Stats) uint
 }
 
 // perConsumer returns a metric with one value for each of the first 1,000 consumers.
-func perConsumer(name, unit, help string, counter bool, value func(webhook.ConsumerFigures) uint64) instrument {
+func perConsumer(name, unit, help string, counter bool, value func(dispatch.ConsumerFigures) uint64) instrument {
 	return instrument{name: name, unit: unit, help: help, counter: counter, label: "consumer", by: func(r *Reading) map[string]uint64 {
 		values := make(map[string]uint64, len(r.Consumers))
 		for consumer, figures := range r.Consumers {
@@ -204,10 +204,10 @@ var instruments = []instrument{
 	counter("pushd.consumer.expired_leases", "{event}", "Leases that expired.", func(r *Reading) uint64 { return r.Webhook.Consumers.Expired }),
 	counter("pushd.consumer.dead_letters", "{event}", "Events that consumers dead-lettered.", func(r *Reading) uint64 { return r.Webhook.Consumers.Dead }),
 	counter("pushd.consumer.gaps", "{gap}", "Ranges of events that were removed before a worker got them.", func(r *Reading) uint64 { return r.Webhook.Consumers.Gaps }),
-	perConsumer("pushd.consumer.backlog", "{event}", "Events that a consumer has not finished, in partitions that this node leads.", false, func(f webhook.ConsumerFigures) uint64 { return f.Backlog }),
-	perConsumer("pushd.consumer.leased", "{event}", "Events that a consumer's workers have leased from partitions that this node leads.", false, func(f webhook.ConsumerFigures) uint64 { return uint64(f.Leases) }),
-	perConsumer("pushd.consumer.oldest_age", "s", "Age of a consumer's oldest unfinished event, in partitions that this node leads.", false, func(f webhook.ConsumerFigures) uint64 { return uint64(f.Oldest.Seconds()) }),
-	perConsumer("pushd.consumer.dead_lettered", "{event}", "Events of a consumer that this node dead-lettered.", true, func(f webhook.ConsumerFigures) uint64 { return f.Dead }),
+	perConsumer("pushd.consumer.backlog", "{event}", "Events that a consumer has not finished, in partitions that this node leads.", false, func(f dispatch.ConsumerFigures) uint64 { return f.Backlog }),
+	perConsumer("pushd.consumer.leased", "{event}", "Events that a consumer's workers have leased from partitions that this node leads.", false, func(f dispatch.ConsumerFigures) uint64 { return uint64(f.Leases) }),
+	perConsumer("pushd.consumer.oldest_age", "s", "Age of a consumer's oldest unfinished event, in partitions that this node leads.", false, func(f dispatch.ConsumerFigures) uint64 { return uint64(f.Oldest.Seconds()) }),
+	perConsumer("pushd.consumer.dead_lettered", "{event}", "Events of a consumer that this node dead-lettered.", true, func(f dispatch.ConsumerFigures) uint64 { return f.Dead }),
 }
 
 func (d *instrument) make(m metric.Meter) (metric.Float64Observable, error) {

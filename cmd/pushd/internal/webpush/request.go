@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushd/pushd/broker/webhook"
+	"github.com/pushd/pushd/broker/dispatch"
 	"github.com/pushd/pushd/protocol/input"
 )
 
@@ -55,7 +55,7 @@ func (s *Service) post(ctx context.Context, in *slot, at endpoint, d *device, m 
 		defer resp.Body.Close()
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxReadBytes)) // the status stands without it
 		return interpret(at, resp, string(body), s.o.Now())
-	case ctx.Err() != nil, errors.Is(err, webhook.ErrNoConnection):
+	case ctx.Err() != nil, errors.Is(err, dispatch.ErrNoConnection):
 		return attempt{result: deferred}
 	case limited.Err() != nil:
 		return failure(fmt.Errorf("%s did not respond within %v", at.service, requestTimeout))
@@ -109,7 +109,7 @@ func interpret(at endpoint, resp *http.Response, body string, now time.Time) att
 	}
 	reason := cmp.Or(body, resp.Header.Get("X-WNS-Error-Description")) // where Microsoft's service gives it
 	a := failure(fmt.Errorf("%s responded with %d %s%s", at.service, status, http.StatusText(status), quote(at, reason)))
-	if a.retryAfter = webhook.RetryAfter(resp.Header, now); isRefusal(status) {
+	if a.retryAfter = dispatch.RetryAfter(resp.Header, now); isRefusal(status) {
 		a.result = refused
 	}
 	if status == http.StatusUnauthorized || status == http.StatusForbidden {

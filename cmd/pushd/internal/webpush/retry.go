@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushd/pushd/broker/webhook"
+	"github.com/pushd/pushd/broker/dispatch"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -47,7 +47,7 @@ func (s *Service) enqueue(j *job, d *device, m *message, a attempt) error {
 	p := pending{message: *m, device: d.ID, result: a.result, failure: a.failure}
 	delay := a.retryAfter
 	if delay == 0 && a.result == failed {
-		first := webhook.Backoff(1)
+		first := dispatch.Backoff(1)
 		delay = first*4/5 + rand.N(first*2/5)
 	}
 	if delay > 0 {
@@ -148,7 +148,7 @@ func (s *Service) retry(j *job) verdict {
 	}
 	if v.failure != "" {
 		v.failure = fmt.Sprintf("device %s of topic %s: %s", p.device, p.topic, v.failure)
-		if left := p.timeLeft(s.o.Now()); left < cmp.Or(v.delay, webhook.Backoff(j.event.Attempt)) {
+		if left := p.timeLeft(s.o.Now()); left < cmp.Or(v.delay, dispatch.Backoff(j.event.Attempt)) {
 			v.delay = max(left, time.Millisecond) // then it is dead-lettered
 		}
 	}

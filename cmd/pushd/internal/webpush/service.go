@@ -10,7 +10,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
-	"github.com/pushd/pushd/broker/webhook"
+	"github.com/pushd/pushd/broker/dispatch"
 	"github.com/pushd/pushd/edge/api"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/sleep"
@@ -33,7 +33,7 @@ type Options struct {
 	Optional bool
 
 	Broker   *broker.Broker
-	Webhooks *webhook.Dispatcher // has the consumers, and the rules for outbound requests
+	Webhooks *dispatch.Dispatcher // has the consumers, and the rules for outbound requests
 	Catalog  Catalog
 	Policies api.Policies
 
@@ -44,7 +44,7 @@ type Options struct {
 // Service keeps the devices of topics, and sends them their events.
 type Service struct {
 	o         Options
-	consumers webhook.Consumers
+	consumers dispatch.Consumers
 	transport http.RoundTripper
 	devices   deviceStore
 	services  *pushServices
