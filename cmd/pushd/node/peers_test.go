@@ -10,8 +10,9 @@ import (
 
 func TestEveryQuestionOfOtherNodesIsAnswered(t *testing.T) {
 	answers := (&Node{control: new(control.Controller)}).answers()
+	const retired = 211
 	for method := internode.Report; method <= internode.CatalogEnd; method++ {
-		if answers[method] == nil {
+		if answers[method] == nil && method != retired {
 			t.Errorf("nobody answers method %d", method)
 		}
 	}
