@@ -113,7 +113,6 @@ type node struct {
 	skips     atomic.Uint64                   // a bit for each partition that it leaves to other nodes
 	cut       atomic.Bool                     // no question reaches or leaves it
 	missesOne atomic.Bool                     // one more node does not respond to it
-	asksOlder atomic.Bool                     // one more node responds as an older release without attempts does
 	first     func()                          // not nil: called before the next change, which somebody else overtakes
 	old       atomic.Pointer[catalog.Catalog] // not nil: what the node knows until it has applied its logs
 }
@@ -157,9 +156,6 @@ func (n *node) Ask(_ context.Context, req []byte) (answers [][]byte) {
 				answers = append(answers, answer)
 			}
 		}
-	}
-	if n.asksOlder.Load() {
-		answers = append(answers, []byte(`{"stats":{}}`))
 	}
 	if n.missesOne.Load() {
 		answers = append(answers, nil)

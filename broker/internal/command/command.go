@@ -194,7 +194,7 @@ func EncodeChecksum(now int64, c Checksum) []byte {
 type Command struct {
 	Kind      Kind
 	Time      int64
-	IDKey     uint64 // key for generated event ids; 0: some replicas are too old to generate any
+	IDKey     uint64 // key for generated event ids; 0 in an old entry, whose events all have ids
 	Proposals []Proposal
 	Rooms     []Room
 	Topic     string

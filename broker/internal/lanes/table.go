@@ -33,9 +33,6 @@ type record struct {
 // NewTable returns an empty table.
 func NewTable() *Table { return &Table{byLane: map[uint64]*list.Element{}} }
 
-// Used reports whether the partition's log has had a numbered batch.
-func (t *Table) Used() bool { return len(t.byLane) > 0 }
-
 // Find reports whether a batch, or a later one of its lane, was applied. results are nil in the second case.
 func (t *Table) Find(b *Batch) (results []byte, applied bool) {
 	e := t.byLane[b.Lane]

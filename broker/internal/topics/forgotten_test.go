@@ -11,7 +11,7 @@ import (
 )
 
 func TestForgottenTopicsStayCoveredWithinTheLimit(t *testing.T) {
-	chance, f := rand.New(rand.NewPCG(3, 4)), Forgotten{Stored: true}
+	chance, f := rand.New(rand.NewPCG(3, 4)), Forgotten{}
 	var selectors []string
 	for range 20_000 {
 		segments := []string{"job"}
