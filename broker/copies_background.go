@@ -16,6 +16,7 @@ import (
 	"github.com/pushd/pushd/broker/internal/matching"
 	"github.com/pushd/pushd/broker/internal/replica"
 	"github.com/pushd/pushd/protocol"
+	"github.com/pushd/pushd/protocol/retention"
 	"github.com/pushd/pushd/protocol/sleep"
 )
 
@@ -26,9 +27,6 @@ const (
 	maxSweepRest = time.Minute // after postponed sweeps have failed
 	sweepsAtOnce = 256         // removals in one question
 )
-
-// removalsPrefix begins the topics of postponed sweeps.
-const removalsPrefix = "$removals."
 
 // copyKeeper does the background work on one replica's copies.
 type copyKeeper struct {
@@ -51,7 +49,7 @@ func (b *Broker) postponeSweep(ctx context.Context, of copies.Originals) error {
 	routing := b.catalog.Load().Routing()
 	e := protocol.Event{ContentType: "application/json"}
 	for i := 0; e.Topic == "" || routing.PartitionOf(e.Topic) != routing.PartitionOf(of.Topic); i++ {
-		e.Topic = removalsPrefix + strconv.Itoa(i)
+		e.Topic = retention.RemovalsPrefix + strconv.Itoa(i)
 	}
 	e.Data, _ = json.Marshal(of) // it always encodes
 	_, err := b.Publish(ctx, &protocol.Publish{Event: e})
@@ -148,7 +146,7 @@ func (k *copyKeeper) checkNew(ctx context.Context, end uint64) error {
 
 // finishSweeps runs the partition's postponed sweeps, and deletes their topics once all have succeeded.
 func (k *copyKeeper) finishSweeps(ctx context.Context) error {
-	topics := k.replica.List("", removalsPrefix, "", protocol.MaxPageEvents)
+	topics := k.replica.List("", retention.RemovalsPrefix, "", protocol.MaxPageEvents)
 	if len(topics) == 0 {
 		return nil
 	}
@@ -169,7 +167,7 @@ func (k *copyKeeper) finishSweeps(ctx context.Context) error {
 
 // sweepAll continues after a failure, since other partitions may have the copies of later removals.
 func (k *copyKeeper) sweepAll(ctx context.Context) (failure error) {
-	selectors, _ := protocol.ParseSelectors([]string{removalsPrefix + "*"}) // it is valid
+	selectors, _ := protocol.ParseSelectors([]string{retention.RemovalsPrefix + "*"}) // it is valid
 	for after, end := k.swept, k.replica.End(); after < end; {
 		records, reached, err := k.read(ctx, selectors, after, sweepsAtOnce)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/pushd/pushd/broker/internal/copies"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/internode"
+	"github.com/pushd/pushd/protocol/retention"
 )
 
 // letterOf returns a dead letter with the headers that name its original.
@@ -58,7 +59,7 @@ func (f *fixture) upgrade() *fixture {
 
 func (f *fixture) wantPostponed(want bool) {
 	f.t.Helper()
-	hasSome := func(l *memoryLog) bool { return len(l.partition.List("", removalsPrefix, "", 1)) > 0 }
+	hasSome := func(l *memoryLog) bool { return len(l.partition.List("", retention.RemovalsPrefix, "", 1)) > 0 }
 	if got := slices.ContainsFunc(f.logs, hasSome); got != want {
 		f.t.Errorf("postponed sweeps: got %v, want %v", got, want)
 	}
@@ -144,7 +145,10 @@ func TestARemovalSucceedsWhileThePartitionOfItsCopiesIsUnavailable(t *testing.T)
 			t.Errorf("the deletion took %v, want less than a second", took)
 		}
 		again := f.publish("a", "new")
-		time.Sleep(time.Minute)
+		for range retention.DefaultEvents { // which must not displace the first
+			f.check(f.postponeSweep(t.Context(), copies.Originals{Topic: "a", Epoch: again.Epoch, Offsets: []uint64{2}}))
+		}
+		time.Sleep(10 * time.Second)
 		f.wantPostponed(true)
 		log.down.Store(false)
 		f.bury(dead, again, "new")
@@ -228,7 +232,7 @@ func TestADeletionErasesManyPagesOfCopiesAndTheirIndexIsAccounted(t *testing.T) 
 // BenchmarkRemovalsBeside1GiBOfDeadLetters needs -benchtime 1x. Its logs are in memory, so it measures the work on copies
 // without replication.
 func BenchmarkRemovalsBeside1GiBOfDeadLetters(b *testing.B) {
-	const dead, letters, topics = "$consumer.dead.a", 1_000_000, 100_000
+	const dead, letters, topics, deleted = "$consumer.dead.a", 1_000_000, 100_000, 10_000
 	f := newManualNode(b, Options{Self: "self"}).lead(3) // so that no keeper builds the index
 	f.spawn(f.reclaim)
 	timed := func(unit string, per time.Duration, run func()) {
@@ -238,12 +242,12 @@ func BenchmarkRemovalsBeside1GiBOfDeadLetters(b *testing.B) {
 	}
 	deleteAll := func(prefix string) func() {
 		return func() {
-			for i := range topics {
+			for i := range deleted {
 				_ = f.DeleteTopic(b.Context(), fmt.Sprint(prefix, i)) // it does not exist
 			}
 		}
 	}
-	timed("µs/deletion-without-letters", topics*time.Microsecond, deleteAll("other."))
+	timed("µs/deletion-without-letters", deleted*time.Microsecond, deleteAll("other."))
 	f.buryMany(dead, letters, topics, 920)
 	p := f.logs[f.catalog.Load().PartitionOf(dead)].partition
 	size, _ := p.Size()
@@ -253,9 +257,9 @@ func BenchmarkRemovalsBeside1GiBOfDeadLetters(b *testing.B) {
 	timed("ms/rest-of-index", time.Millisecond, func() { f.check((&sweep{broker: f.Broker}).run(b.Context(), []copies.Originals{{Topic: "none"}})) })
 	b.ReportMetric(float64(p.Copies().Bytes())/(1<<20), "MiB-of-index")
 	timed("µs/erasure", time.Microsecond, erase)
-	timed("µs/deletion-beside-letters", topics*time.Microsecond, deleteAll("other."))
-	timed("µs/deletion-with-10-letters", topics*time.Microsecond, deleteAll("job."))
-	if got := len(p.ErasedOffsets(dead)); got != letters {
-		b.Errorf("got %d erased dead letters, want %d", got, letters)
+	timed("µs/deletion-beside-letters", deleted*time.Microsecond, deleteAll("other."))
+	timed("µs/deletion-with-10-letters", deleted*time.Microsecond, deleteAll("job."))
+	if got := len(p.ErasedOffsets(dead)); got != deleted*letters/topics {
+		b.Errorf("got %d erased dead letters, want %d", got, deleted*letters/topics)
 	}
 }

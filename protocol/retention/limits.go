@@ -50,7 +50,7 @@ func LimitsOf(p protocol.Policy) Limits {
 
 // defaultsOf returns the default limits of a topic or pattern, which are higher for dead letters.
 func defaultsOf(topic string) Limits {
-	if IsDeadLetterTopic(topic) {
+	if IsDeadLetterTopic(topic) || strings.HasPrefix(topic, RemovalsPrefix) {
 		return Limits{DefaultDeadLetterAge, UnlimitedCount, DefaultDeadLetterBytes}
 	}
 	return Limits{DefaultAge, DefaultEvents, DefaultBytes}
@@ -75,6 +75,10 @@ func (l Limits) or(other Limits) Limits {
 func (l Limits) atLeast(other Limits) Limits {
 	return Limits{max(l.Age, other.Age), max(l.Events, other.Events), max(l.Bytes, other.Bytes)}
 }
+
+// RemovalsPrefix begins the topics that list the erasures and deletions whose dead letters are still to be erased. They have
+// the default limits of dead letters, so that no entry expires before those.
+const RemovalsPrefix = "$removals."
 
 // IsDeadLetterTopic reports whether a topic holds the dead letters of a webhook or a consumer.
 func IsDeadLetterTopic(topic string) bool {
