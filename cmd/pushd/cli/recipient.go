@@ -113,10 +113,6 @@ func (r recipient[T]) deadLetters() *cli.Command {
 		if !page.UpToDate {
 			reportMore(c, page.Cursor)
 		}
-		_, onTerminal := asTerminal(p.out)
-		if onTerminal && p.format == "table" && len(page.Events) > 0 {
-			_, _ = fmt.Fprintf(c.App.ErrWriter, "pushctl: to erase one of these copies, run: pushctl erase '%s' LETTER\n", page.Events[0].Topic)
-		}
 		return printDeadLetters(p, page)
 	})
 }

@@ -18,7 +18,7 @@ func topicsCommand() *cli.Command {
 		Name: "rm", Usage: "delete a topic, or all topics of a pattern, with their stored and pending events", ArgsUsage: "TOPIC|PATTERN",
 		Description: "One topic needs the permission erase on it, or admin on $topics. A pattern needs the latter.\n" +
 			"It first counts the events, and asks for confirmation. A pattern looks like 't.acme.**'.\n" +
-			"After an interruption, run it again. Dead letters, Web Push devices and presence logs remain.",
+			"After an interruption, run it again. Web Push devices and presence logs remain.",
 		Flags: append(clientFlags(), dryRunFlag(), forceFlag()), Action: withClient(1, removeTopic),
 	})
 	c.Usage, c.ArgsUsage = "list topics, or show one", "[TOPIC]"

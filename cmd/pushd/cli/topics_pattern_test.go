@@ -91,7 +91,7 @@ func TestRemovingAPatternDeletesItsTopicsAndSparesTheRest(t *testing.T) {
 	wantRun(t, "topics rm t.acme.** --dry-run --force", exitOK, "would delete "+all)
 	wantRun(t, "topics rm t.acme.** --dry-run -o ndjson", exitOK, `{"events":1001,"topics":1003,"scheduled":1002}`)
 	wantRun(t, "topics rm t.acme.* --dry-run", exitOK, "would delete 2 topics with 0 events")
-	wantRun(t, "topics rm t.acme.** --force", exitOK, "deleted 1000 of 1003 topics", "deleted "+all, "dead letters", "devices")
+	wantRun(t, "topics rm t.acme.** --force", exitOK, "deleted 1000 of 1003 topics", "deleted "+all, "devices")
 	wantRun(t, "topics rm t.acme.** --force", exitOK, "no topic matches")
 	for _, list := range []string{"topics", "scheduled"} {
 		if out := mustPushd(t, "", list, "-o", "ndjson"); strings.Contains(out, `"t.acme.`) {
