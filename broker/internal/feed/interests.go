@@ -3,6 +3,7 @@ package feed
 import (
 	"strings"
 
+	"github.com/pushd/pushd/broker/internal/matching"
 	"github.com/pushd/pushd/broker/internal/segment"
 )
 
@@ -29,7 +30,7 @@ type interest struct {
 // interests are what a feed asks its source for.
 type interests struct {
 	Selectors[*interest]
-	text    int // bytes of all selectors
+	bytes   int // the cost of all selectors
 	idle    map[*interest]struct{}
 	asked   []*interest // the source has been told but has not answered yet, in this order
 	added   []*interest // the source has to be told
@@ -37,7 +38,17 @@ type interests struct {
 }
 
 // full reports whether there is no room for more selectors. Readers that come then are served by a catch-all.
-func (in *interests) full(limit int) bool { return len(in.All) >= limit || in.text >= maxText }
+func (in *interests) full(limit int) bool {
+	return len(in.All) >= limit || in.bytes >= maxSelectorBytes
+}
+
+// cost returns the bytes that a selector takes at the feed's source, besides the entry that [MaxSelectors] bounds.
+func cost(selector string) int {
+	if strings.Contains(selector, "*") {
+		return len(selector) + matching.Cost(selector)
+	}
+	return len(selector)
+}
 
 // catchAll returns the interest that stands for a selector when there are too many.
 func catchAll(selector string) string {
@@ -53,7 +64,7 @@ func (in *interests) add(selector string) {
 	if i == nil {
 		i = &interest{selector: selector}
 		in.Put(selector, i)
-		in.text += len(selector)
+		in.bytes += cost(selector)
 		in.added = append(in.added, i)
 	}
 	if i.readers++; i.readers == 1 {
@@ -89,7 +100,7 @@ func (in *interests) sweep() {
 func (in *interests) drop(i *interest) {
 	delete(in.idle, i)
 	in.Remove(i.selector)
-	in.text -= len(i.selector)
+	in.bytes -= cost(i.selector)
 	if i.dropped = true; i.told {
 		in.removed = append(in.removed, i.selector)
 	}

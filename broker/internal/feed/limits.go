@@ -3,12 +3,12 @@ package feed
 import "time"
 
 const (
-	MaxSelectors = 64 << 10 // topics and patterns that a feed asks for one by one
-	maxText      = 8 << 20  // bytes of them
-	maxChange    = 4096     // topics and patterns in one call that changes what is asked for
-	maxRecords   = 1024     // events of one frame
-	maxNameBytes = 255      // a node's id
-	maxReadBytes = 1 << 20  // payload of one read, after which it ends
+	MaxSelectors     = 64 << 10 // topics and patterns that a feed asks for one by one
+	maxSelectorBytes = 8 << 20  // their text, and the patterns' trie
+	maxChange        = 4096     // topics and patterns in one call that changes what is asked for
+	maxRecords       = 1024     // events of one frame
+	maxNameBytes     = 255      // a node's id
+	maxReadBytes     = 1 << 20  // payload of one read, after which it ends
 
 	Tick            = time.Second            // between housekeeping of a feed
 	IdleTicks       = 10                     // ticks without a reader, after which a topic is no longer asked for

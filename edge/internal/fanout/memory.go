@@ -23,6 +23,9 @@ func (r Read) Cost() int {
 	n := readerBytes + 4*len(r.Filter.String())
 	for _, s := range r.Selectors {
 		n += selectorBytes + 2*len(s.String()) // the sharing key repeats the name
+		if s.Pattern() {
+			n += broker.PatternCost(s.String())
+		}
 	}
 	return n
 }

@@ -2,14 +2,17 @@ package fanout
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/edge/internal/edgetest"
 	"github.com/pushd/pushd/edge/internal/loop"
+	"github.com/pushd/pushd/protocol"
 )
 
 const tight = edgetest.MemoryBytes / 16 * 15
@@ -88,4 +91,29 @@ func TestDiskReadsWaitForTheLoopToTakeTheirResults(t *testing.T) {
 			t.Errorf("got %d reads before the first turn and %d in all, want at most 4 and 50", early, h.Pulls)
 		}
 	})
+}
+
+func TestAReadIsChargedForItsPatternsInTheIndex(t *testing.T) {
+	for _, middle := range []string{"", strings.Repeat(".a", (protocol.MaxTopicBytes-5)/2)} {
+		var patterns, topics []string
+		want := 0
+		for i := range protocol.MaxSelectors {
+			prefix := fmt.Sprintf("%03d%s", i, middle)
+			patterns, topics = append(patterns, prefix+".*"), append(topics, prefix+".a")
+			want += broker.PatternCost(prefix + ".*")
+		}
+		cost := Read{Selectors: edgetest.Topics(patterns...)}.Cost()
+		if got := cost - (Read{Selectors: edgetest.Topics(topics...)}).Cost(); got < want {
+			t.Errorf("patterns of %d bytes: got %d bytes more than for topics, want at least %d", len(patterns[0]), got, want)
+		}
+		if cost > math.MaxUint16*costUnit {
+			t.Errorf("got a cost of %d, which an own reader cannot record", cost)
+		}
+	}
+}
+
+func TestAClientWithAFewPatternsStaysWithinItsAllowance(t *testing.T) {
+	if cost := 10 * (Read{Selectors: edgetest.Topics("tenants.acme.users.ann.orders.*")}).Cost(); cost > loop.Allowance {
+		t.Errorf("got %d bytes for 10 subscriptions, want at most %d", cost, loop.Allowance)
+	}
 }
