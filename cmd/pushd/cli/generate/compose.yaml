@@ -6,7 +6,7 @@
 #   export PUSHD_TOKEN=$(pushctl token --auth-hs256-key-file auth.key --sub me --cap '**=*' --cap '$**=admin')
 #   pushctl cluster status
 #
-# A node sets its Go memory limit to 85% of mem_limit, or of the host's memory without one. GOMEMLIMIT overrides that.
+# A node sets its Go memory limit to 85% of mem_limit, or of the host's memory without one. GOMEMLIMIT can only lower that.
 
 x-node: &node
   image: {{yaml .Image}}

@@ -169,7 +169,7 @@ spec:
             httpGet: {path: /livez, port: health}
             periodSeconds: 10
             failureThreshold: 6
-          # A node sets its Go memory limit to 85% of limits.memory, or of the host's memory without one. GOMEMLIMIT overrides that.
+          # A node sets its Go memory limit to 85% of limits.memory, or of the host's memory without one. GOMEMLIMIT can only lower that.
           resources:
             requests: {cpu: 250m, memory: 512Mi}
           securityContext:

@@ -3,13 +3,13 @@ package config
 import (
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path"
 	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 const (
@@ -19,15 +19,23 @@ const (
 	noCgroupLimit = 1 << 62
 )
 
-// ApplyMemoryLimit derives the garbage collector's soft limit from the process's cgroup or the physical memory, unless GOMEMLIMIT sets it.
+// requestedMemory returns the limit that the runtime has parsed from GOMEMLIMIT. It is read before the first change.
+var requestedMemory = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
+
+// ApplyMemoryLimit derives the garbage collector's soft limit from the process's cgroup or the physical memory.
 // Without a limit the heap grows to twice the live data, and the kernel kills a node that would have fit.
+// GOMEMLIMIT can lower the limit or turn it off. It cannot raise it, because the memory ceiling counts on room above it.
 func ApplyMemoryLimit(root fs.FS) {
-	if os.Getenv("GOMEMLIMIT") != "" {
-		return
+	if os.Getenv("GOMEMLIMIT") != "off" {
+		limitMemory(root, requestedMemory())
 	}
-	soft := int64(math.MaxInt64)
+}
+
+// limitMemory sets the soft limit to what the machine allows, or to the requested bytes if that is less.
+func limitMemory(root fs.FS, requested int64) {
+	soft := requested
 	if limit := min(cgroupMemory(root), physicalMemory(root)); limit < noCgroupLimit {
-		soft = limit / 100 * goMemoryPercent
+		soft = min(requested, limit/100*goMemoryPercent)
 	}
 	if debug.SetMemoryLimit(-1) != soft {
 		debug.SetMemoryLimit(soft)

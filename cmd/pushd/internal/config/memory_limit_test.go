@@ -38,27 +38,47 @@ func TestTheLowestCgroupMemoryLimitApplies(t *testing.T) {
 	}
 }
 
-func TestTheRuntimeFollowsTheCgroupUnlessGOMEMLIMITIsSet(t *testing.T) {
+func TestGOMEMLIMITLowersTheLimitButCannotRaiseIt(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	const unset = math.MaxInt64
 	for _, step := range []struct {
-		env, limit string
-		want       int64
-	}{{"", "10000000000", 8.5e9}, {"", "max", math.MaxInt64}, {"off", "10000000000", math.MaxInt64}} {
-		t.Setenv("GOMEMLIMIT", step.env)
-		ApplyMemoryLimit(cgroupFS("0::/\n", "memory.max="+step.limit))
+		requested int64
+		limit     string
+		want      int64
+	}{
+		{unset, "10000000000", 8.5e9},
+		{unset, "max", unset},
+		{10e9, "10000000000", 8.5e9},
+		{80e9, "10000000000", 8.5e9},
+		{80e9, "max", 80e9},
+		{8e9, "10000000000", 8e9},
+	} {
+		limitMemory(cgroupFS("0::/\n", "memory.max="+step.limit), step.requested)
 		if got := debug.SetMemoryLimit(-1); got != step.want {
 			t.Errorf("%+v: got %d", step, got)
 		}
 	}
 }
 
+func TestOnlyOffKeepsTheRuntimeFromFollowingTheCgroup(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	requested := requestedMemory() // of the test's own environment
+	for env, want := range map[string]int64{"": min(requested, 8.5e9), "80GiB": min(requested, 8.5e9), "off": math.MaxInt64} {
+		t.Setenv("GOMEMLIMIT", env)
+		debug.SetMemoryLimit(math.MaxInt64)
+		ApplyMemoryLimit(cgroupFS("0::/\n", "memory.max=10000000000"))
+		if got := debug.SetMemoryLimit(-1); got != want {
+			t.Errorf("GOMEMLIMIT=%s: got %d, want %d", env, got, want)
+		}
+	}
+}
+
 func TestPhysicalMemoryAppliesWithoutALowerCgroupLimit(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
-	t.Setenv("GOMEMLIMIT", "")
 	for limit, want := range map[string]int64{"max": 8.704e9, "90000000000": 8.704e9, "10000000000": 8.5e9} {
 		root := cgroupFS("0::/\n", "memory.max="+limit)
 		root["proc/meminfo"] = &fstest.MapFile{Data: []byte("MemTotal:       10000000 kB\nMemFree:  5 kB\n")}
-		ApplyMemoryLimit(root)
+		limitMemory(root, math.MaxInt64)
 		if got := debug.SetMemoryLimit(-1); got != want {
 			t.Errorf("memory.max=%s: got %d, want %d", limit, got, want)
 		}
