@@ -15,7 +15,7 @@ const (
 	ShortenWindow
 	// RefuseIDs makes leaders refuse events with ids, until the ids that they have are a minute old.
 	RefuseIDs
-	// RefuseReplicas says that the state does not fit, so no replica is placed and no split begun that leads to it.
+	// RefuseReplicas says that the state does not fit, so no replica is placed that leads to it.
 	RefuseReplicas
 )
 

@@ -33,10 +33,10 @@ func (l layout) stateOn(id string, parts []placement.PartitionView) (s ceiling.S
 	return s
 }
 
-// memoryShortage says why a node cannot hold a state, or returns "". A node that reports no limit can hold any.
-func (l layout) memoryShortage(id string, s ceiling.State) string {
+// memoryShortage says why a state would bring a node to a measure, or returns "". A node that reports no limit can hold any.
+func (l layout) memoryShortage(id string, s ceiling.State, measure ceiling.Measures) string {
 	a := ceiling.Account{State: s, Limits: l.report(id).Memory.Limits}
-	if !a.Decide().Has(ceiling.RefuseReplicas) {
+	if !a.Decide().Has(measure) {
 		return ""
 	}
 	return fmt.Sprintf("node %s would hold %d MiB of state in memory, and its ceiling is %d MiB", l.name(id), mibUp(s.Firm), mibUp(a.Ceiling()))
@@ -65,7 +65,7 @@ func (l layout) misfit(changes ...placement.PartitionView) (id, why string) {
 	after := l.with(changes...)
 	for _, change := range changes {
 		for _, id := range gainers(l.parts, change) {
-			if why := l.memoryShortage(id, l.stateOn(id, after.parts)); why != "" {
+			if why := l.memoryShortage(id, l.stateOn(id, after.parts), ceiling.RefuseReplicas); why != "" {
 				return id, why
 			}
 		}
@@ -122,7 +122,8 @@ func (l layout) placementProblems(replicas int) []string {
 	return problems
 }
 
-// checkMemoryForSplit refuses a split after which, before any replica moves, a node's state would not fit.
+// checkMemoryForSplit refuses a split after which, before any replica moves, a node would be full. Nothing undoes a
+// split, so it lacks the margin that a replica has which replaces a lost one.
 func (l layout) checkMemoryForSplit(count int) error {
 	children := int64(count/len(l.parts) - 1)
 	var shortages []string
@@ -135,7 +136,7 @@ func (l layout) checkMemoryForSplit(count int) error {
 				s.Promised += children * parent.Promised
 			}
 		}
-		if why := l.memoryShortage(n.ID, s); why != "" {
+		if why := l.memoryShortage(n.ID, s, ceiling.RefuseGrowth); why != "" {
 			shortages = append(shortages, why)
 		}
 	}
