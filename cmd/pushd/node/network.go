@@ -12,13 +12,13 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/cluster/peer"
 	"github.com/pushd/pushd/cluster/placement"
+	"github.com/pushd/pushd/cmd/pushd/internal/clock"
 	"github.com/pushd/pushd/protocol/input"
 	"github.com/pushd/pushd/raftstore"
 )
@@ -35,16 +35,16 @@ type Machine struct {
 	Broker    func(*broker.Options)    // changes how the partitions are stored
 	Sync      func(*os.File) error     // replaces the syncs of the data directory
 
-	Wall      func() time.Time // nil: time.Now
-	Protocols peer.Protocols   // stands in for another release; zero means this one
+	Clocks    clock.Machine  // zero: this machine's
+	Protocols peer.Protocols // stands in for another release; zero means this one
 }
 
-// wallClock returns this machine's clock, which may jump.
-func (c *Config) wallClock() func() time.Time {
-	if c.Machine.Wall == nil {
-		return time.Now
+// clocks returns this machine's clocks.
+func (c *Config) clocks() clock.Machine {
+	if c.Machine.Clocks.Wall == nil {
+		return clock.Host()
 	}
-	return c.Machine.Wall
+	return c.Machine.Clocks
 }
 
 // checkHost validates the settings that fit the node to its host.

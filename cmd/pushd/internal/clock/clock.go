@@ -1,9 +1,11 @@
 // Package clock keeps a node's copy of the cluster's time, which stamps and expires events.
 //
-// A [Clock] advances with the monotonic clock, so it does not follow a step of the machine's wall clock. Its caller
-// collects a [Reading] from each node, itself included, and passes them to [Clock.Settle] until the time is [Known],
-// and to [Clock.Follow] from then on. Both ignore edge nodes, many of which may share one host's clock. The package
-// does no I/O, and any goroutine may use a Clock.
+// A [Clock] advances with the monotonic clock, so it does not follow a step of the machine's wall clock. It does
+// count the time for which the machine was suspended.
+//
+// The caller collects a [Reading] from each node, itself included, and passes them to [Clock.Settle] until the time is
+// [Known], and to [Clock.Follow] from then on. Both ignore edge nodes, many of which may share one host's clock. The
+// package does no I/O, and any goroutine may use a Clock.
 package clock
 
 import (
@@ -19,8 +21,7 @@ const (
 	// AgreementWait is how long a starting node waits for a majority of clocks to agree.
 	AgreementWait = 30 * time.Second
 
-	slack    = time.Second // a correction up to this applies immediately,
-	patience = time.Minute // and a larger one after it has persisted for this long
+	slack = time.Second // a correction up to this applies immediately
 )
 
 // State says how far a node can trust its time. The values are sent to peers.
@@ -38,27 +39,40 @@ const (
 
 // Clock is the cluster's time on one node.
 type Clock struct {
-	wall  func() time.Time
-	began time.Time    // the monotonic clock's zero
-	zero  atomic.Int64 // the cluster's time then, in nanoseconds since 1970
-	state atomic.Uint32
+	machine  Machine
+	began    time.Time    // the monotonic clock's zero
+	zero     atomic.Int64 // the cluster's time then, in nanoseconds since 1970
+	wallZero atomic.Int64 // the same by the wall clock, as of its last jump
+	state    atomic.Uint32
 
-	mu       sync.Mutex // serializes corrections, and guards what follows
-	waiting  time.Time  // since when the node has been a member of a cluster
-	disputed time.Time  // since when it has reached a majority whose clocks disagree; zero: it does not
-	basis    int        // how many clocks the provisional time comes from
-	far      time.Time  // since when the median has been far off; zero: it is not
+	mu         sync.Mutex // serializes corrections, and guards what follows
+	waiting    time.Time  // since when the node has been a member of a cluster
+	disputed   time.Time  // since when it has reached a majority whose clocks disagree; zero: it does not
+	basis      int        // how many clocks the provisional time comes from
+	inherited  bool       // the time was taken over from another node
+	step       step
+	uptimeZero time.Duration // the machine's uptime at began, plus the suspensions since
+	resumed    time.Time     // when the last suspension was noticed
 }
 
-// New returns a clock that starts at the machine's wall clock, which may jump.
-func New(wall func() time.Time) *Clock {
-	c := &Clock{wall: wall, began: time.Now()}
-	c.zero.Store(wall().UnixNano())
+// New returns a clock that starts at the machine's wall clock.
+func New(m Machine) *Clock {
+	c := &Clock{machine: m, began: time.Now()}
+	c.zero.Store(m.Wall().UnixNano())
+	c.wallZero.Store(c.zero.Load())
+	if m.Uptime != nil {
+		c.uptimeZero = m.Uptime()
+	}
 	return c
 }
 
 // Now returns the cluster's time, or the best guess at it.
-func (c *Clock) Now() time.Time { return time.Unix(0, c.zero.Load()).Add(time.Since(c.began)) }
+func (c *Clock) Now() time.Time {
+	c.noticeSuspension()
+	return c.now()
+}
+
+func (c *Clock) now() time.Time { return time.Unix(0, c.zero.Load()).Add(time.Since(c.began)) }
 
 // State says how far [Clock.Now] can be trusted. Call it first: a correction precedes the change of state.
 func (c *Clock) State() State { return State(c.state.Load()) }
@@ -68,10 +82,11 @@ func (c *Clock) State() State { return State(c.state.Load()) }
 func (c *Clock) Settle(readings []Reading, storageNodes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if readings = ofStorage(readings); c.State() == Known || len(readings) == 0 {
+	if readings = c.counting(readings); c.State() == Known || len(readings) == 0 {
 		return
 	}
 	if i := slices.IndexFunc(readings, func(r Reading) bool { return r.State == Known }); i >= 0 {
+		c.inherited = true
 		c.set(c.ahead(readings[i].Time, readings[i].At), Known)
 		return
 	}
@@ -86,8 +101,9 @@ func (c *Clock) Settle(readings []Reading, storageNodes int) {
 	c.fallBack(offsets, len(offsets) > storageNodes/2)
 }
 
-func ofStorage(readings []Reading) []Reading {
-	return slices.DeleteFunc(slices.Clone(readings), func(r Reading) bool { return !r.Storage })
+// counting returns the readings of storage nodes, except those that a suspension has outdated. c.mu is held.
+func (c *Clock) counting(readings []Reading) []Reading {
+	return slices.DeleteFunc(slices.Clone(readings), func(r Reading) bool { return !r.Storage || r.At.Before(c.resumed) })
 }
 
 // fallBack takes the median, or the later of two, once the node has waited for agreement. That is the cluster's time
@@ -114,11 +130,11 @@ func (c *Clock) fallBack(offsets []time.Duration, majority bool) {
 // Follow moves a known time to the median of the wall clocks; of two, to the nearer one. A single clock moves it only
 // if the cluster has no other storage node.
 func (c *Clock) Follow(readings []Reading, storageNodes int) {
-	if readings = ofStorage(readings); len(readings) == 0 || len(readings) == 1 && storageNodes != 1 {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if readings = c.counting(readings); len(readings) == 0 || len(readings) == 1 && storageNodes != 1 {
+		return
+	}
 	offsets := c.offsets(readings)
 	by := offsets[len(offsets)/2]
 	if low := offsets[(len(offsets)-1)/2]; low.Abs() < by.Abs() {
@@ -126,15 +142,13 @@ func (c *Clock) Follow(readings []Reading, storageNodes int) {
 	}
 	// A node that is there already has seen the correction persist. Following it keeps the nodes together.
 	made := func(r Reading) bool { return r.State == Known && (c.ahead(r.Time, r.At)-by).Abs() <= slack }
-	switch {
-	case by.Abs() <= slack || slices.ContainsFunc(readings, made):
-	case c.far.IsZero():
-		c.far = time.Now()
-		return
-	case time.Since(c.far) < patience:
-		return
+	if by.Abs() > slack && !slices.ContainsFunc(readings, made) {
+		c.observe(by)
+		if c.step.left() > 0 {
+			return
+		}
 	}
-	c.far = time.Time{}
+	c.step = step{}
 	c.set(by, Known)
 }
 

@@ -31,6 +31,10 @@ func (k *timekeeper) problems(ctx context.Context) (list []string) {
 	reason := k.waiting.Load()
 	switch readings[0].State {
 	case clock.Known:
+		if by, left := k.n.clock.Pending(); by > 0 && k.anyStorageAhead(readings) {
+			list = append(list, fmt.Sprintf("most clocks have jumped %v ahead; the cluster's time follows in %v, and events then expire by the new time. "+
+				"If that time is wrong, correct the clocks first; to accept it now, stop all nodes and then start them", by.Round(time.Second), left.Round(time.Second)))
+		}
 		for _, r := range k.skewed(readings) {
 			list = append(list, fmt.Sprintf("the clock of node %s is %s the cluster's time; synchronize it, for example with NTP", r.Node, describeOffset(k.n.clock.Offset(r))))
 		}
@@ -44,6 +48,11 @@ func (k *timekeeper) problems(ctx context.Context) (list []string) {
 		}
 	}
 	return list
+}
+
+// anyStorageAhead reports whether a step that the last comparison found may still be there.
+func (k *timekeeper) anyStorageAhead(readings []clock.Reading) bool {
+	return slices.ContainsFunc(readings, func(r clock.Reading) bool { return r.Storage && k.n.clock.Offset(r) > clock.Tolerance })
 }
 
 // skewed returns the readings whose wall clocks are off, by name.

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushd/pushd/cmd/pushd/internal/clock"
 	"github.com/pushd/pushd/cmd/pushd/internal/testports"
 	"github.com/pushd/pushd/cmd/pushd/node"
 	"github.com/pushd/pushd/integration/witness"
@@ -46,7 +47,7 @@ func TestMain(m *testing.M) {
 	err := node.Run(context.Background(), Config{
 		NodeName: p.Name, DataDir: p.Dir, AuthKeysFile: p.Keys, ClientAddr: p.Addrs[0], PeerAddr: p.Addrs[1], GossipAddr: p.Addrs[2], Join: p.Join, Partitions: 1, InsecureCluster: true,
 		WebhookAllowHTTP: true, WebhookAllowPrivate: true, WebhookNoVerify: true,
-		Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Machine: node.Machine{Wall: func() time.Time { return time.Now().Add(p.Ahead) }},
+		Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Machine: node.Machine{Clocks: clock.Machine{Wall: func() time.Time { return time.Now().Add(p.Ahead) }}},
 	}, nil)
 	fmt.Fprintln(os.Stderr, err)
 	os.Exit(1)

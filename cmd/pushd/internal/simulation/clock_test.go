@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/integration/witness"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/protocol/wire"
 )
@@ -112,6 +113,45 @@ func TestSlowCallsDoNotMoveTheTimeOfNodesWhoseClocksAgree(t *testing.T) {
 					t.Fatalf("%s: got a time that is %v ahead and %v, want that of the clocks", s.name(i), time.Until(now), err)
 				}
 			}
+		}
+	})
+}
+
+func TestClocksThatAreAllAYearAheadForMinutesDeleteNothing(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		const year = 365 * 24 * time.Hour
+		c := s.clockClient()
+		s.found()
+		s.wrong(c.publish(0, simTopic, "kept"))
+		s.setClocks(year, year, year)
+		time.Sleep(2 * time.Minute)
+		s.wantTime(0, s.up()...)
+		health := c.status(1).Health
+		wantText(t, "the health", fmt.Sprint(health.Status, health.Problems), "degraded", "most clocks have jumped 8760h0m0s ahead", "stop all nodes")
+		s.setClocks()
+		if health := c.status(1).Health; health.Status != protocol.ClusterHealthy {
+			t.Errorf("got %+v after the clocks were corrected, want a healthy cluster", health)
+		}
+		if page, err := c.poll(2, witness.AdminKey, simTopic, "earliest"); len(page.Events) != 1 {
+			t.Errorf("got %+v and %v, want the event", page, err)
+		}
+
+		s.restartAhead(year, true) // as the status advises
+		s.wantTime(year, s.up()...)
+	})
+}
+
+func TestEventsThatFollowASuspensionOfThreeDaysAreKept(t *testing.T) {
+	inSim(t, func(t *testing.T, s *sim) {
+		const asleep = 72 * time.Hour
+		c := s.clockClient()
+		s.found()
+		s.suspendAll(asleep)
+		s.wrong(c.publish(0, simTopic, "new"))
+		s.wantTime(asleep, s.up()...)
+		time.Sleep(90 * time.Second)
+		if page, err := c.poll(2, witness.AdminKey, simTopic, "earliest"); len(page.Events) != 1 {
+			t.Errorf("got %+v and %v, want the event", page, err)
 		}
 	})
 }

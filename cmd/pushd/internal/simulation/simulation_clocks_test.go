@@ -102,6 +102,30 @@ func playClocks(s *sim, seed uint64) {
 	schedulers.Finish()
 }
 
+// clocksOf returns the clocks of a machine that was booted long before the simulation began.
+func (s *sim) clocksOf(i int) clock.Machine {
+	booted := time.Now().Add(-24 * time.Hour)
+	return clock.Machine{
+		Wall: func() time.Time { return time.Now().Add(s.aheadOf(i)) },
+		Uptime: func() time.Duration {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return time.Since(booted) + s.asleep
+		},
+	}
+}
+
+// suspendAll lets time pass in which no machine runs, and which their monotonic clocks leave out.
+func (s *sim) suspendAll(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ahead := map[int]time.Duration{}
+	for i := range s.machines {
+		ahead[i] = s.ahead[i] + d
+	}
+	s.ahead, s.asleep = ahead, s.asleep+d
+}
+
 // setClocks sets how far each machine's wall clock is ahead.
 func (s *sim) setClocks(ahead ...time.Duration) {
 	s.mu.Lock()

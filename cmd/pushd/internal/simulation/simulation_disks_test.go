@@ -168,10 +168,8 @@ func (c *finiteCluster) removeForeignFiles() {
 	}
 }
 
-// runFor lets time pass while the nodes run. They follow a jump of their clocks after a minute.
+// runFor lets time pass without a restart: the nodes idle for a minute, and are then suspended.
 func (c *finiteCluster) runFor(d time.Duration) {
-	c.elapsed += d
-	c.setClocks(c.elapsed, c.elapsed, c.elapsed)
 	for _, idle := range []bool{true, false} {
 		for _, v := range c.volumes {
 			v.change(func() { v.idle = idle })
@@ -180,12 +178,8 @@ func (c *finiteCluster) runFor(d time.Duration) {
 			time.Sleep(time.Minute)
 		}
 	}
-	for _, i := range c.up() {
-		c.within(time.Minute, "the new time", func() bool {
-			now, err := c.node(i).Control.Now()
-			return err == nil && time.Until(now) > c.elapsed-time.Second
-		})
-	}
+	c.elapsed += d
+	c.suspendAll(d)
 }
 
 // stopFor lets time pass between a power cut and a restart.

@@ -55,8 +55,8 @@ func simulateAbsences(t *testing.T, play func(*sim, *heldHistory, time.Duration)
 
 func TestBacklogsSurviveLongOutages(t *testing.T) {
 	simulateAbsences(t, func(s *sim, h *heldHistory, d time.Duration) {
-		s.setClocks(d, d, d)
-		time.Sleep(80 * time.Second) // running nodes follow a jump after a minute
+		s.suspendAll(d)
+		time.Sleep(20 * time.Second)
 		s.wantTime(d, s.up()...)
 		for kind, got := range h.wantFinished(d) {
 			if d > ageLimits[kind] && got != heldEvents {

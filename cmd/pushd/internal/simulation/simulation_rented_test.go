@@ -148,8 +148,8 @@ func (s rentedSite) startBacklogs(nodes []int, outage nemesis.Outage) (stop func
 	s.wrong(err)
 	_, err = s.node(0).Broker.Publish(s.Context(), new(newEvent("mail.old", "old")))
 	s.wrong(err)
-	s.setClocks(overADay, overADay, overADay, overADay)
-	time.Sleep(time.Minute + 10*time.Second) // after which the nodes follow their clocks
+	s.suspendAll(overADay)
+	time.Sleep(10 * time.Second)
 
 	ctx, cancel := context.WithCancel(s.Context())
 	var publishers sync.WaitGroup

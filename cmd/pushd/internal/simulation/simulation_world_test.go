@@ -64,9 +64,10 @@ type sim struct {
 	stop       chan struct{}
 	working    sync.WaitGroup
 
-	mu       sync.Mutex // guards the machines' nodes and disks, and ahead
+	mu       sync.Mutex // guards the machines' nodes and disks, ahead and asleep
 	machines []simMachine
 	ahead    map[int]time.Duration // wall clocks that are wrong, by machine
+	asleep   time.Duration         // for how long all machines have been suspended
 }
 
 // aheadOf is how far a machine's wall clock is ahead.
@@ -221,7 +222,7 @@ func (s *sim) config(i int, at, dir string, fs disk.FS) Config {
 			Endpoints: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }},
 			Store:     func(o *raftstore.Options) { o.SegmentBytes, o.FS, o.Frugal = 256<<10, fs, s.packsAll },
 			Broker:    func(o *broker.Options) { o.PackAllTopics = s.packsAll },
-			Wall:      func() time.Time { return time.Now().Add(s.aheadOf(i)) },
+			Clocks:    s.clocksOf(i),
 		},
 	}
 	if s.edges && i >= simFounders {

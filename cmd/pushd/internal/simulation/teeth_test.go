@@ -36,7 +36,7 @@ var plantedBugs = []struct{ name, file, text, with, finds string }{
 	},
 	{
 		"events expire by the machine's clock", "cmd/pushd/node/node.go",
-		"Fatal: n.control.SegmentFailed, Now: n.clock.Now", "Fatal: n.control.SegmentFailed, Now: n.cfg.wallClock()", "are gone",
+		"Fatal: n.control.SegmentFailed, Now: n.clock.Now", "Fatal: n.control.SegmentFailed, Now: n.cfg.clocks().Wall", "are gone",
 	},
 	{
 		"clock: a starting node takes the earlier of two clocks", "cmd/pushd/internal/clock/clock.go",
