@@ -72,8 +72,8 @@ func TestANodeOnExt4ServesReadsWhileItsDiskIsFullOrHangsAndStopsWhenItFails(t *t
 	case <-time.After(harness.ReadyWithin):
 		t.Fatalf("the node runs on a failed disk:\n%s", p.Stderr)
 	}
-	if code := p.Cmd.ProcessState.ExitCode(); code != 8 {
-		t.Errorf("got exit code %d, want 8:\n%s", code, p.Stderr)
+	if code := p.Cmd.ProcessState.ExitCode(); code != 1 {
+		t.Errorf("got exit code %d, want 1:\n%s", code, p.Stderr)
 	}
 	disk.mend()
 	p.Serve()

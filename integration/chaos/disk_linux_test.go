@@ -109,8 +109,8 @@ func TestANodeWhoseSyncFailsStopsAtOnce(t *testing.T) {
 	if watch.WantWithin(t, 3*time.Second, "an event was stored elsewhere"); status > 201 {
 		t.Errorf("publish elsewhere: got %d, want 201", status)
 	}
-	if code := victim.Cmd.ProcessState.ExitCode(); code != 8 {
-		t.Errorf("exit code %d, want 8", code)
+	if code := victim.Cmd.ProcessState.ExitCode(); code != 1 {
+		t.Errorf("exit code %d, want 1", code)
 	}
 	for _, want := range []string{"input/output error", "dmesg", "--data-dir"} {
 		if !strings.Contains(victim.Stderr.String(), want) {

@@ -159,8 +159,8 @@ func TestANodeWithoutInodesAsksForRoomAndKeepsItsEvents(t *testing.T) {
 	}
 	p.WaitFor("its exit", p.HasEnded)
 	said, code := p.Stderr.String(), p.Cmd.ProcessState.ExitCode()
-	if code != 8 || !strings.Contains(said, "Keep the data directory, make room") || strings.Contains(said, "cluster rm") {
-		t.Errorf("got exit code %d, want 8 and the advice to make room:\n%s", code, said)
+	if code != 1 || !strings.Contains(said, "Keep the data directory, make room") || strings.Contains(said, "cluster rm") {
+		t.Errorf("got exit code %d, want 1 and the advice to make room:\n%s", code, said)
 	}
 	err = os.RemoveAll(others)
 	if err != nil {

@@ -117,7 +117,7 @@ func TestANodeThatCannotWriteASegmentSaysSoAndExits(t *testing.T) {
 	case <-time.After(harness.ReadyWithin):
 		t.Fatal("the node still runs")
 	}
-	if code := p.Cmd.ProcessState.ExitCode(); code != 8 {
-		t.Errorf("got exit code %d, want 8", code)
+	if code := p.Cmd.ProcessState.ExitCode(); code != 1 {
+		t.Errorf("got exit code %d, want 1", code)
 	}
 }

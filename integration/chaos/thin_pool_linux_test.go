@@ -127,8 +127,8 @@ func (c *thinCluster) restartFailed() {
 		if !p.HasEnded() {
 			continue
 		}
-		if code := p.Cmd.ProcessState.ExitCode(); code != 8 {
-			c.t.Fatalf("%s: got exit code %d, want 8", p.Name, code)
+		if code := p.Cmd.ProcessState.ExitCode(); code != 1 {
+			c.t.Fatalf("%s: got exit code %d, want 1", p.Name, code)
 		}
 		file := failedFile.FindStringSubmatch(p.Stderr.String())
 		if file == nil || slices.Contains(c.failedFiles, file[1]) {

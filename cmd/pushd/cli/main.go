@@ -24,7 +24,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/pushd/pushd/cmd/pushd/internal/control"
 	"github.com/pushd/pushd/cmd/pushd/internal/usage"
 	"github.com/pushd/pushd/cmd/pushd/node"
 	"github.com/pushd/pushd/protocol"
@@ -41,7 +40,7 @@ const (
 	exitDenied      = 5
 	exitUnhealthy   = 6
 	exitTimedOut    = 7
-	exitDisk        = 8
+	exitDataLost    = 8
 )
 
 // Main runs the command that the process was started with, and ends the process.
@@ -194,8 +193,8 @@ func exitCode(err error) int {
 	if _, ok := errors.AsType[cli.ExitCoder](err); ok {
 		return exitUsage // the flag package's own: help on what is not there
 	}
-	if errors.Is(err, node.ErrDisk) && !control.OutOfDescriptors(err) { // systemd does not restart after exitDisk
-		return exitDisk
+	if _, ok := errors.AsType[*node.LostDataError](err); ok {
+		return exitDataLost // systemd does not restart after it
 	}
 	switch protocol.CodeOf(err) {
 	case protocol.NoSuchTopic, protocol.NoSuchRoute, protocol.NoSuchPolicy, protocol.NoSuchNode, protocol.NoSuchWebhook, protocol.NoSuchConsumer, protocol.NoSuchConnection, protocol.NoSuchSchedule:

@@ -284,6 +284,9 @@ func TestErrorsHaveTheirExitCodes(t *testing.T) {
 		{errTimedOut, exitTimedOut},
 		{protocol.OffsetMismatch.Errorf("x"), exitFailed},
 		{io.ErrUnexpectedEOF, exitFailed},
+		{fmt.Errorf("%w: %w", node.ErrDisk, syscall.ENOSPC), exitFailed},
+		{fmt.Errorf("%w: %w", node.ErrDisk, syscall.EIO), exitFailed},
+		{fmt.Errorf("node n1: %w", &node.LostDataError{}), exitDataLost},
 	} {
 		if got := exitCode(c.err); got != c.want {
 			t.Errorf("%v: got %d, want %d", c.err, got, c.want)

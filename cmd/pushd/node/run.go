@@ -20,8 +20,9 @@ func Run(ctx context.Context, cfg Config, ready func(*Node)) error {
 	if err != nil {
 		return err
 	}
-	intact, stopWatching := n.watchData()
-	defer stopWatching()
+	data := n.watchData()
+	defer data.stop()
+	intact := data.intact
 	n.log.Info("node started", "node", n.cfg.NodeName, "clients", n.ClientURL(), "gossip", n.GossipAddr(), "data", n.cfg.DataDir)
 	if n.dir.Current().ClusterID == "" && n.founds() {
 		n.log.Info("this node has no data yet; it is not ready until it has waited for a cluster that may know it, and then bootstraps a new one", "wait", n.cfg.FoundAfter.String())
@@ -38,7 +39,7 @@ func Run(ctx context.Context, cfg Config, ready func(*Node)) error {
 		}
 	}
 	if errors.Is(err, control.ErrRemoved) {
-		stopWatching() // the data may be moved away now
+		data.stop() // the data may be moved away now
 		intact = context.Background()
 		if err = nil; n.started.Load() {
 			n.log.Info("this node has left its cluster permanently; to rejoin, move that directory away", "data", n.cfg.DataDir)
@@ -62,9 +63,9 @@ func Run(ctx context.Context, cfg Config, ready func(*Node)) error {
 	n.notifySystemd("STOPPING=1")
 	n.stopOrAbandon(drain)
 	if failure := n.health.failure.Load(); err == nil && failure != nil && errors.Is(*failure, ErrDisk) {
-		return *failure // during the drain, or together with a signal
+		err = *failure // during the drain, or together with a signal
 	}
-	return err
+	return data.explain(err)
 }
 
 // stopOrAbandon is Stop, but gives up soon after ctx has ended. A goroutine may be stuck on a failed disk for ever, and

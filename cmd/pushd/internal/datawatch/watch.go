@@ -46,7 +46,7 @@ func (w *Watch) Wait(ctx context.Context) (lost string) {
 			return ""
 		case <-time.After(lookPeriod):
 		}
-		lost = w.look()
+		lost = w.Look()
 		misses++
 		if lost == "" {
 			misses = 0
@@ -63,8 +63,8 @@ func (w *Watch) Close() {
 	_ = w.segment.Close() // safe for nil
 }
 
-// look returns the path of a file that is missing or replaced, or "".
-func (w *Watch) look() string {
+// Look returns the path of a file that is missing or replaced, or "". One look is conclusive only once the node has stopped.
+func (w *Watch) Look() string {
 	for _, path := range w.dirPaths() {
 		if isLost(w.dirs[path]) {
 			return path

@@ -129,7 +129,7 @@ func TestALogOnAnotherFileSystemIsNotLost(t *testing.T) {
 	testfile.Save(t, dir+"/node.json", "")
 	w := New(dir)
 	defer w.Close()
-	if got := w.look(); got != "" {
+	if got := w.Look(); got != "" {
 		t.Errorf("got %q, want nothing", got)
 	}
 }
