@@ -13,6 +13,7 @@ import (
 
 	"github.com/pushd/pushd/broker"
 	"github.com/pushd/pushd/broker/catalog"
+	"github.com/pushd/pushd/cmd/pushd/internal/datadir"
 	"github.com/pushd/pushd/protocol"
 	"github.com/pushd/pushd/raftstore"
 )
@@ -176,12 +177,13 @@ func (r *replica) Current() bool {
 // partitionMachine adapts a broker's partition to a Raft group.
 type partitionMachine struct {
 	*broker.Partition
+	group        uint16
 	dir          string // of its segments
 	bytesAtStart int64  // in dir, before the group was opened
 }
 
 func (m partitionMachine) Apply(entries []raftstore.Entry) []any {
-	return applyAll(m.Partition.Apply, entries)
+	return applyAll(m.group, m.Partition.Apply, entries)
 }
 
 func (m partitionMachine) Snapshot() (raftstore.Snapshot, error) {
@@ -209,7 +211,7 @@ func (s partitionSnapshot) Attachments() []raftstore.Attachment {
 type catalogMachine struct{ *catalog.StateMachine }
 
 func (m catalogMachine) Apply(entries []raftstore.Entry) []any {
-	return applyAll(m.StateMachine.Apply, entries)
+	return applyAll(datadir.CatalogGroup, m.StateMachine.Apply, entries)
 }
 
 func (m catalogMachine) Snapshot() (raftstore.Snapshot, error) {
@@ -226,9 +228,19 @@ func (catalogSnapshot) Attachments() []raftstore.Attachment { return nil }
 
 func (catalogSnapshot) Committed() {}
 
-func applyAll(apply func(index uint64, entry []byte) any, entries []raftstore.Entry) []any {
+// applyAll applies a group's entries. It adds the entry to a panic, but does not skip it: replicas could then differ.
+func applyAll(group uint16, apply func(index uint64, entry []byte) any, entries []raftstore.Entry) []any {
+	var index uint64
+	defer func() {
+		if cause := recover(); cause != nil {
+			panic(fmt.Sprintf("cannot apply entry %d of %s: %v\n"+
+				"The stored data is intact. Keep every data directory, and do not force a recovery, which would stop at the same entry. "+
+				"Run a release that can apply it; see 'pushctl docs troubleshooting'", index, describeGroups([]uint16{group}), cause))
+		}
+	}()
 	results := make([]any, len(entries))
 	for i, e := range entries {
+		index = e.Index
 		results[i] = apply(e.Index, e.Data)
 	}
 	return results

@@ -3,11 +3,14 @@ package control
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/pushd/pushd/broker"
+	"github.com/pushd/pushd/cmd/pushd/internal/datadir"
 	"github.com/pushd/pushd/raftstore"
 )
 
@@ -71,4 +74,21 @@ func TestAnEntryUnderWayWhenItsGroupClosesMayBeStored(t *testing.T) {
 	if _, err := propose(t.Context(), group, []byte("x")); !errors.Is(err, broker.ErrNotLeader) || errors.Is(err, broker.ErrOutcomeUnknown) {
 		t.Errorf("after that: got %v, want only that it surely is not stored", err)
 	}
+}
+
+func TestAPanicInApplyNamesThePartitionAndTheEntry(t *testing.T) {
+	apply := func(_ uint64, entry []byte) any { return entry[0] }
+	sound := raftstore.Entry{Index: 41, Data: []byte{7}}
+	if got := applyAll(datadir.GroupOf(2), apply, []raftstore.Entry{sound}); got[0] != byte(7) {
+		t.Errorf("got %v for a sound entry, want 7", got)
+	}
+	defer func() {
+		got := fmt.Sprint(recover())
+		for _, want := range []string{"entry 42 of partition 2", "index out of range", "do not force a recovery"} {
+			if !strings.Contains(got, want) {
+				t.Errorf("got the panic %q, want %q in it", got, want)
+			}
+		}
+	}()
+	applyAll(datadir.GroupOf(2), apply, []raftstore.Entry{sound, {Index: 42}, {Index: 43}})
 }
