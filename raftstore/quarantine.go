@@ -63,6 +63,9 @@ func (s *Store) rebuildLost() error {
 	return nil
 }
 
+// KeepsDamagedLog reports whether a damaged part of the log waits for a rebuild. The log cannot shrink until then.
+func (s *Store) KeepsDamagedLog() bool { return s.wal.Damage() != nil }
+
 // mayRebuild is the one decision about destroying damaged replicas.
 func (s *Store) mayRebuild(damage error, ids ...uint16) error {
 	if s.opts.Rebuild == nil {

@@ -58,7 +58,7 @@ func After(s *protocol.ClusterStatus, waited time.Duration) *Report {
 			switch {
 			case n.DiskFull:
 				crowded++
-				h.problem("the disk of node %s is full, so other nodes take over as leaders; add disk space, let workers finish their backlog, or delete unneeded events with 'pushctl topics rm' or 'pushctl policies set'", n.Name)
+				h.problem("the disk of node %s is full, %s", n.Name, explainFullDisk(s, n))
 			case n.Role != "edge":
 				room++
 			}
@@ -113,6 +113,19 @@ func (h *Report) status() string {
 		return protocol.ClusterDegraded
 	}
 	return protocol.ClusterHealthy
+}
+
+// GrowingLog is the problem of a node whose log cannot shrink, because it keeps a damaged part of it.
+func GrowingLog(node string) string {
+	return "the log of node " + node + " grows until then, and deleting events frees none of it; start any node that is down before the disk is full"
+}
+
+// explainFullDisk says what a node's full disk causes, and what to do about it.
+func explainFullDisk(s *protocol.ClusterStatus, n protocol.NodeStatus) string {
+	if slices.Contains(s.Problems, GrowingLog(n.Name)) {
+		return "so publishing fails in every partition that needs it for a quorum; start any node that is down, or add disk space"
+	}
+	return "so other nodes take over as leaders; add disk space, let workers finish their backlog, or delete unneeded events with 'pushctl topics rm' or 'pushctl policies set'"
 }
 
 // explainAbsence says why a node is not up, and what to do about it.

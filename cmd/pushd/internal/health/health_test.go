@@ -103,3 +103,17 @@ func TestTheVerdictOfANodeStands(t *testing.T) {
 		t.Error("without a verdict, a status that has no partitions is not critical")
 	}
 }
+
+func TestDeletionsAreNotAdvisedForADiskThatAWaitingLogFills(t *testing.T) {
+	status := protocol.ClusterStatus{
+		Nodes:    []protocol.NodeStatus{{Name: "a", State: "alive", DiskFull: true}, {Name: "b", State: "alive", DiskFull: true}},
+		Problems: []string{GrowingLog("a")},
+	}
+	problems := Of(&status).Problems
+	if got := problems[1]; strings.Contains(got, "delete") || !strings.Contains(got, "start any node that is down") {
+		t.Errorf("with a waiting log: got %q, want the advice to start nodes, and none to delete", got)
+	}
+	if got := problems[2]; !strings.Contains(got, "delete unneeded events") {
+		t.Errorf("without one: got %q, want the advice to delete events", got)
+	}
+}

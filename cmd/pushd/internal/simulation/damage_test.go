@@ -104,6 +104,10 @@ func TestOnlyThePartitionThatIsDamagedEverywhereWaits(t *testing.T) {
 				undos := []func(){damage(c, 0, event), damage(c, 1, event), damage(c, 2, event)}
 				c.publishRounds(100, topics[1]) // the log moves on by several segments
 				c.wantProblem(0, c.name(1)+" keeps its damaged files", "lead partition 0:", c.dataOf(1))
+				problems := c.node(0).Status(c.Context()).Health.Problems
+				if grows := strings.Contains(strings.Join(problems, "\n"), "the log of node "+c.name(1)+" grows"); grows != (name == "a frame of the log") {
+					c.Errorf("got the problems %q, want a growing log only if the log is damaged", problems)
+				}
 				c.stopAll()
 				for _, undo := range undos {
 					undo()
