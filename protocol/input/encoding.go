@@ -11,9 +11,15 @@ import (
 	"golang.org/x/text/transform"
 )
 
-const bomUTF8 = "\ufeff"
+const (
+	bomUTF8  = "\ufeff"
+	bomUTF32 = "\xff\xfe\x00\x00" // begins like that of UTF-16
+)
 
-var errUTF16 = errors.New("the text is truncated or invalid UTF-16; save it as UTF-8")
+var (
+	errUTF16 = errors.New("the text is truncated or invalid UTF-16; save it as UTF-8")
+	errUTF32 = errors.New("the text is UTF-32; save it as UTF-8")
+)
 
 // Decode removes a leading byte order mark, and converts the text to UTF-8 if that marks UTF-16. All other bytes,
 // including invalid UTF-8, are unchanged. The result may share memory with raw.
@@ -46,7 +52,7 @@ func CheckUTF8(text []byte) error {
 	}
 }
 
-// decoder is the library's, but fails where that would replace damaged UTF-16.
+// decoder is the library's, but fails where that would replace damaged UTF-16, or take UTF-32 for it.
 type decoder struct {
 	transform.Transformer
 	started bool
@@ -55,6 +61,9 @@ type decoder struct {
 func newDecoder() *decoder { return &decoder{Transformer: unicode.BOMOverride(transform.Nop)} }
 
 func (d *decoder) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
+	if !d.started && bytes.HasPrefix(src, []byte(bomUTF32)) {
+		return 0, 0, errUTF32
+	}
 	isShortLine := !d.started && len(src) < len(bomUTF8) && bytes.HasSuffix(src, []byte("\n")) // it would wait for more
 	written, read, err = d.Transformer.Transform(dst, src, atEOF || isShortLine)
 	d.started = d.started || read > 0

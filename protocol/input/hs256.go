@@ -126,7 +126,7 @@ func secretText(raw []byte) (text []byte, binary bool, err error) {
 	switch {
 	case err != nil && wide:
 		return nil, false, err
-	case wide && isPaddedASCII(text): // as a binary secret, it would differ from what its author sees
+	case wide && isPaddedText(text): // as a binary secret, it would differ from what its author sees
 		return nil, false, errors.New("the file is UTF-32, or UTF-16 without a byte order mark; save it as UTF-8")
 	case err != nil || bytes.IndexByte(text, 0) >= 0:
 	case utf8.Valid(raw), wide, hasLegacyComments(text):
@@ -135,10 +135,10 @@ func secretText(raw []byte) (text []byte, binary bool, err error) {
 	return raw, true, nil
 }
 
-// isPaddedASCII reports whether text is ASCII lines with zero bytes among them.
-func isPaddedASCII(text []byte) bool {
-	other := func(r rune) bool { return r != 0 && r != '\n' && (r < ' ' || r > '~') }
-	return bytes.IndexByte(text, 0) >= 0 && len(bytes.Trim(text, "\x00")) > 0 && !bytes.ContainsFunc(text, other)
+// isPaddedText reports whether bytes are text with zero bytes among them.
+func isPaddedText(raw []byte) bool {
+	unpadded := bytes.ReplaceAll(raw, []byte{0}, nil)
+	return len(unpadded) < len(raw) && mostlyASCII(bytes.ReplaceAll(unpadded, []byte("\t"), nil))
 }
 
 // hasLegacyComments reports whether text is ASCII except for comments, which may be in

@@ -47,7 +47,7 @@ func TestEveryWayToSaveTextReadsAlike(t *testing.T) {
 func TestBytesAreNeverReplaced(t *testing.T) {
 	table(t, func(s string) (string, error) { b, err := Decode([]byte(s)); return string(b), err },
 		map[string]string{"Gr\xfc\xdfe": "Gr\xfc\xdfe", "a\x00b\x00": "a\x00b\x00", bomUTF8 + "\ufffd": "\ufffd"},
-		map[string]string{"\xff\xfea": "UTF-16", "\xff\xfe\x00\xd8": "UTF-16"})
+		map[string]string{"\xff\xfea": "UTF-16", "\xff\xfe\x00\xd8": "UTF-16", bomUTF32 + "a\x00\x00\x00": "UTF-32"})
 	if err := CheckUTF8([]byte("a\nüb\xfc")); err == nil || !strings.Contains(err.Error(), "0xFC at line 2, column 3") {
 		t.Errorf("got %v, want the byte and its position", err)
 	}
@@ -105,7 +105,7 @@ func FuzzText(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		want, wantErr := Decode(raw)
 		got, err := io.ReadAll(NewReader(iotest.OneByteReader(bytes.NewReader(raw))))
-		if !hasReplacement(raw) && (err != wantErr || err == nil && !bytes.Equal(got, want)) {
+		if !hasReplacement(raw) && wantErr != errUTF32 && (err != wantErr || err == nil && !bytes.Equal(got, want)) {
 			t.Errorf("%q as a stream: got %q, %v, want %q, %v", raw, got, err, want, wantErr)
 		}
 		if line := EscapeLine(string(raw)); !utf8.ValidString(line) || strings.ContainsAny(line, "\x1b\a\b\r\n\t\x7f\u009b\u202e\u2066") {

@@ -84,3 +84,14 @@ func TestAnEventCrossesZonesInLittleMoreThanTheMinimum(t *testing.T) {
 		})
 	}
 }
+
+func TestANodeThatIsFarFromItsLeaderBecomesReadyAfterARestart(t *testing.T) {
+	inSim(t, func(_ *testing.T, s *sim) {
+		s.found()
+		far := (s.leader() + 1) % simFounders
+		s.Stop(far)
+		s.net.Degrade(host(far), 0, 110*time.Millisecond)
+		s.Start(far)
+		s.within(30*time.Second, "the node ready", func() bool { return s.node(far).CheckReady() == nil })
+	})
+}
