@@ -79,6 +79,7 @@ export function useEvents(client, topics, options) { // eslint-disable-line no-u
         ...pick(checked, SUBSCRIBE),
         after: cursor ?? after,
         onGap: checked.onGap && ((gap) => latest.current.onGap?.(gap)),
+        onError: (error) => (latest.current.onError ? latest.current.onError(error) : error?.temporary || console.error(error)),
         onState: (state) => {
           output.set({ state, error: subscription.error, ...(closedByApplication(subscription) && { events: [] }) });
           return latest.current.onState?.(state);
@@ -89,8 +90,8 @@ export function useEvents(client, topics, options) { // eslint-disable-line no-u
           return latest.current.onEvent?.(event);
         },
       });
-      // Not a wrapper, because the subscription decides what to log while there is no onError.
-      Object.defineProperty(subscription.options, "onError", { get: () => latest.current.onError });
+      // A real subscription knows better what to log while there is no onError. An application's mock has no options.
+      if (subscription.options) Object.defineProperty(subscription.options, "onError", { get: () => latest.current.onError });
       return subscription;
     },
   })[0];

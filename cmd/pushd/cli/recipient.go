@@ -134,7 +134,15 @@ func printDeadLetters(p *printer, page wire.Page) error {
 }
 
 func (r recipient[T]) eraseDeadLetters() *cli.Command {
-	return r.command("erase-dead-letters", "delete all dead letters, whether or not they were redelivered", nil, func(c *cli.Context, cl *client.Client, _ *printer, id string) error {
+	return r.command("erase-dead-letters", "delete all dead letters, whether or not they were redelivered", []cli.Flag{forceFlag()}, func(c *cli.Context, cl *client.Client, _ *printer, id string) error {
+		risk := "this deletes all dead letters of " + id
+		page, err := r.readDead(cl.Admin(), c.Context, id, "", 1) // the deletion does not need the permissions for that
+		if err == nil && page.UpToDate && len(page.Events) == 0 {
+			risk = ""
+		}
+		if err := announce(c, "Delete the dead letters?", risk); err != nil {
+			return err
+		}
 		return r.eraseDead(cl.Admin(), c.Context, id)
 	})
 }

@@ -39,7 +39,7 @@ func (c *Config) checkMembership() error {
 		return nil
 	}
 	return &ConfigError{"cluster-key-file", "required in a cluster with authentication, because any account on this host could otherwise join and read every event; " +
-		"generate a key with pushctl keygen and start all nodes with it, or pass --insecure-cluster if you trust those accounts"}
+		"generate a key with pushctl keygen, stop all nodes and start them with it, or pass --insecure-cluster if you trust those accounts"}
 }
 
 // checkAuth refuses invalid keys, and requires some if other machines can

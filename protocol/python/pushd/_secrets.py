@@ -117,7 +117,11 @@ def _decode(raw: bytes) -> str | None:
     if raw.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
         raise InvalidArgument("the key file is UTF-32; save it as UTF-8")
     if raw.count(0) * 5 > len(raw):
-        text = raw.decode("utf-16-be" if raw[0] in (0, 0xFE) else "utf-16-le", "replace")
+        if not raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+            if raw.replace(b"\0", b"").isascii():
+                raise InvalidArgument("the key file is UTF-16 without a byte order mark; save it as UTF-8")
+            return None
+        text = raw.decode("utf-16", "replace")
     else:
         text = raw.decode(errors="replace")
     if "\0" in text:

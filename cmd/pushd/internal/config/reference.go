@@ -69,7 +69,7 @@ Each setting has a flag of ` + "`pushctl agent`" + `, an environment variable an
 | true or false | also yes, no, on, off, 1, 0 |
 | list | a YAML list, a repeated flag, or items separated by commas or white space |
 
-Values are trimmed. ${NAME} and ${NAME:-default} expand to environment variables; paths also expand $NAME and a leading ~/. Configuration, key, certificate and token files may be UTF-8 or UTF-16, with any line endings.
+Values are trimmed. ${NAME} and ${NAME:-default} expand to environment variables; paths also expand $NAME and a leading ~/. Configuration, key, certificate and token files may be UTF-8, or UTF-16 with a byte order mark, with any line endings.
 
 Any of these files may be a pipe, such as a shell's ` + "`<(COMMAND)`" + `. A node keeps what it read from the pipe, also at SIGHUP. To change the contents of a named pipe, start another writer and then send SIGHUP.
 

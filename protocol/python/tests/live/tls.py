@@ -88,10 +88,10 @@ class TLS(AsyncCase):
             serving = background(tunnel, listener)
             proxy = f"http://ann:p%40ss@127.0.0.1:{listener.getsockname()[1]}"
             with mock.patch.dict(os.environ, {"https_proxy": proxy}, clear=True):
-                client = self.client("https://push.invalid", ssl_context=context)
+                client = self.client("https://push.internal", ssl_context=context)
             self.assertEqual((await client.publish(uuid4().hex, "")).offset, 1)
             await client.aclose()
-            self.assertRegex(serving.result(PATIENCE), r"(?s)^CONNECT push.invalid:443 .*: Basic YW5uOnBAc3M=")
+            self.assertRegex(serving.result(PATIENCE), r"(?s)^CONNECT push.internal:443 .*: Basic YW5uOnBAc3M=")
 
 
 if __name__ == "__main__":
