@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -106,12 +105,13 @@ func (s *outboxSite) testLateCommit(t *testing.T) {
 	s.wantData(t, "late", "2", "1", "3")
 }
 
-// testChangedRow replaces a pending row between its publish and its delete.
+// testChangedRow replaces two rows between their publish and their delete, one of them in a transaction that stays open.
 func (s *outboxSite) testChangedRow(t *testing.T) {
 	conn, writer := createOutbox(t, s.db.URL, "latest"), postgres.Connect(t, s.db.URL)
 	const upsert = `INSERT INTO latest (k, topic, data) VALUES ($1, 'latest', $2) ON CONFLICT (k) DO UPDATE SET data = excluded.data, id = excluded.id`
 	postgres.Exec(t, conn, `ALTER TABLE latest ADD k text UNIQUE`)
 	postgres.Exec(t, conn, upsert, "a", "1")
+	postgres.Exec(t, conn, upsert, "b", "2")
 	faults, published, resume := make(chan func(), 1), make(chan struct{}), make(chan struct{})
 	release := sync.OnceFunc(func() { close(resume) })
 	defer release()
@@ -125,24 +125,16 @@ func (s *outboxSite) testChangedRow(t *testing.T) {
 	case <-time.After(harness.ReadyWithin):
 		t.Fatal("the relay publishes nothing")
 	}
-	postgres.Exec(t, conn, upsert, "b", "2") // an insert does not wait
-	changed, pid := make(chan error, 1), writer.PgConn().PID()
-	go func() {
-		_, err := writer.Exec(t.Context(), upsert, "a", "3")
-		changed <- err
-	}()
-	r.Wait("the change to commit or to wait", func() error {
-		if len(changed) == 0 && !postgres.QueryValue[bool](t, conn, `SELECT cardinality(pg_blocking_pids($1)) > 0`, pid) {
-			return errors.New("it is running")
-		}
-		return nil
-	})
+	postgres.Exec(t, conn, `SET lock_timeout = '1s'`)
+	postgres.Exec(t, conn, upsert, "a", "3")
+	postgres.Exec(t, writer, `BEGIN`)
+	postgres.Exec(t, writer, upsert, "b", "5")
+	postgres.Exec(t, conn, upsert, "c", "4")
 	release()
-	if err := <-changed; err != nil {
-		t.Fatal(err)
-	}
+	r.awaitMetric("published_total", 2) // while b is held
+	postgres.Exec(t, writer, `COMMIT`)
 	r.awaitMetric("published_total", 3)
-	s.wantData(t, "latest", "1", "2", "3")
+	s.wantData(t, "latest", "1", "2", "3", "4", "5")
 }
 
 func (s *outboxSite) testEncodings(t *testing.T) {

@@ -1,12 +1,14 @@
 // Package outbox publishes the rows of a PostgreSQL table to pushd and deletes them.
 //
-// Each round is one transaction: take the table's advisory lock, read and lock the rows with the lowest sequence numbers,
-// publish them, delete the acknowledged ones, commit. Any number of relays can run; the advisory lock serializes their
-// rounds. The row locks make an application's update wait until the round has ended; inserts do not wait. A round that
-// fails is repeated with the same event ids, which pushd deduplicates.
+// Each round is one transaction: take the table's advisory lock, read the rows with the lowest sequence numbers, publish
+// them, delete the acknowledged ones, commit. Any number of relays can run; the lock serializes their rounds. A round
+// that fails is repeated with the same event ids, which pushd deduplicates.
+//
+// Rows are read without locks, so the application never waits for pushd. A row that it has changed since, or is holding,
+// is neither deleted nor marked, and a later round reads it again.
 //
 // Sequence numbers are assigned at insert, not at commit, so a lower one can become visible later. The relay therefore
-// keeps no position and never deletes by range. SKIP LOCKED would let relays reorder a topic.
+// keeps no position and never deletes by range. Reading with SKIP LOCKED would let relays reorder a topic.
 //
 // A missing permission or a full backlog holds up only its topic. Its rows are denied, and stay pending. If they fill
 // the polls, a sweep reaches the rows behind them in additional rounds, and lets PostgreSQL skip the topics that it has

@@ -172,11 +172,16 @@ func (r *Relay) round(ctx context.Context, s *scan) (more bool, err error) {
 		unpublished = cmp.Or(unpublished, firstDenial(rows))
 		r.metrics.setBlocked(unpublished)
 	}
-	if err := r.commit(ctx, rows); err != nil {
+	settled, skipped, err := r.session.lockSettled(ctx, rows)
+	if err == nil {
+		err = r.commit(ctx, settled)
+	}
+	if err != nil {
 		return false, r.abort("update", err)
 	}
-	r.count(rows)
-	return !contended && s.advance(rows, b.more, time.Now()), unpublished
+	r.count(settled)
+	repeats := !s.sweeps && unpublished == nil && skipped && len(settled) == 0 // an immediate poll would find the same rows held
+	return !contended && s.advance(rows, b.more, time.Now()) && !repeats, unpublished
 }
 
 // batch is what a round has to publish.

@@ -9,9 +9,15 @@ import (
 	"github.com/pushd/pushd/protocol/client"
 )
 
+// version identifies the content of a row. Every update changes xmin.
+type version struct {
+	seq  int64
+	xmin string
+}
+
 // row is a pending row and its outcome in this round.
 type row struct {
-	seq       int64
+	version
 	event     client.Event
 	published bool
 	rejected  *protocol.Error // why it can never be published
@@ -19,8 +25,8 @@ type row struct {
 }
 
 // newRow copies the text of the columns id, topic, type, headers and data.
-func newRow(seq, size int64, columns [][]byte) row {
-	r := row{seq: seq, event: client.Event{
+func newRow(v version, size int64, columns [][]byte) row {
+	r := row{version: v, event: client.Event{
 		ID: string(columns[0]), Topic: string(columns[1]), Type: string(columns[2]), ContentType: "application/json", Data: bytes.Clone(columns[4]),
 	}}
 	switch {

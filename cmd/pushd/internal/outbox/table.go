@@ -63,7 +63,7 @@ func newSession(conn *pgx.Conn, table Table, searchPath string) *session {
 }
 
 // checkSQL tests the columns and privileges. Without DELETE, the relay would publish the same rows forever.
-const checkSQL = `%[2]s SELECT seq, id, topic, type, headers, data, created, error FROM %[1]s WHERE false;
+const checkSQL = `%[2]s SELECT seq, xmin, id, topic, type, headers, data, created, error FROM %[1]s WHERE false;
 UPDATE %[1]s SET error = NULL WHERE false; DELETE FROM %[1]s WHERE false;
 SELECT typcategory, greatest(atttypmod, typtypmod) - 4 FROM pg_attribute JOIN pg_type ON pg_type.oid = atttypid
 WHERE attrelid = '%[1]s'::regclass AND attname IN ('error', 'seq') ORDER BY attname`
@@ -110,13 +110,12 @@ func (s *session) begin(ctx context.Context, of *scan, timeout time.Duration) (l
 	return string(first[0]) == "t", time.Now().Add(-max(age, 0)), nil
 }
 
-// readSQL locks the rows, because commit would delete a change that the application made to one in the meantime.
-const readSQL = `SELECT seq, size, id, CASE WHEN fits THEN topic END, CASE WHEN fits THEN type END,
+const readSQL = `SELECT seq, size, version, id, CASE WHEN fits THEN topic END, CASE WHEN fits THEN type END,
   CASE WHEN fits THEN headers END, CASE WHEN fits THEN data END
 FROM (SELECT *, size <= %[2]d AS fits, sum(least(size, %[2]d)) OVER (ORDER BY seq ROWS UNBOUNDED PRECEDING) - least(size, %[2]d) AS earlier
-  FROM (SELECT seq, id, topic, type, headers, data,
+  FROM (SELECT seq, xmin::text AS version, id, topic, type, headers, data,
       coalesce(octet_length(data::text), 0)::bigint + octet_length(concat(topic, type, headers)) AS size
-    FROM %[1]s WHERE %[5]s ORDER BY seq LIMIT %[3]d FOR UPDATE) pending) measured
+    FROM %[1]s WHERE %[5]s ORDER BY seq LIMIT %[3]d) pending) measured
 WHERE earlier < %[4]d ORDER BY seq`
 
 // read returns the next rows of a scan. more reports whether a limit was reached.
@@ -126,15 +125,15 @@ func (s *session) read(ctx context.Context, of *scan) (list []row, more bool, er
 
 // readEach is read after a content error. It reads row by row, and rejects those that PostgreSQL cannot return.
 func (s *session) readEach(ctx context.Context, of *scan) (list []row, more bool, err error) {
-	found, _ := s.conn.Query(ctx, fmt.Sprintf(`SELECT seq FROM %s WHERE %s ORDER BY seq LIMIT %d FOR UPDATE`, s.table, of.reads(), maxCheckedRows))
-	numbers, err := pgx.CollectRows(found, pgx.RowTo[int64]) // includes the error of Query
+	found, _ := s.conn.Query(ctx, fmt.Sprintf(`SELECT seq, xmin::text FROM %s WHERE %s ORDER BY seq LIMIT %d`, s.table, of.reads(), maxCheckedRows))
+	versions, err := pgx.CollectRows(found, scanVersion) // includes the error of Query
 	if err == nil {
 		_, err = s.conn.Exec(ctx, "SAVEPOINT unread")
 	}
-	for size := 0; err == nil && len(numbers) > 0 && size < maxRoundBytes; numbers = numbers[1:] {
+	for size := 0; err == nil && len(versions) > 0 && size < maxRoundBytes; versions = versions[1:] {
 		var one []row
-		if one, _, err = s.readWhere(ctx, fmt.Sprintf("%s AND seq = %d", isPending, numbers[0]), 1); isContentError(err) {
-			one = []row{{seq: numbers[0], rejected: protocol.BadRequest.Errorf("PostgreSQL cannot read the row: %v", err)}}
+		if one, _, err = s.readWhere(ctx, fmt.Sprintf("%s AND seq = %d", isPending, versions[0].seq), 1); isContentError(err) {
+			one = []row{{version: versions[0], rejected: protocol.BadRequest.Errorf("PostgreSQL cannot read the row: %v", err)}}
 			_, err = s.conn.Exec(ctx, "ROLLBACK TO unread")
 		}
 		for _, r := range one {
@@ -151,12 +150,13 @@ func (s *session) readWhere(ctx context.Context, condition string, limit int) (l
 	}
 	defer rows.Close()
 	list = make([]row, 0, limit)
-	var seq, size, total int64
+	var v version
+	var size, total int64
 	for rows.Next() {
-		if err := rows.Scan(&seq, &size, nil, nil, nil, nil, nil); err != nil {
+		if err := rows.Scan(&v.seq, &size, &v.xmin, nil, nil, nil, nil, nil); err != nil {
 			return nil, false, err
 		}
-		list, total = append(list, newRow(seq, size, rows.RawValues()[2:])), total+size
+		list, total = append(list, newRow(v, size, rows.RawValues()[3:])), total+size
 	}
 	return list, len(list) == limit || total >= maxRoundBytes, rows.Err()
 }
@@ -186,6 +186,34 @@ func (s *session) keepOrder(ctx context.Context, passed int64, rows []row) error
 		return nil
 	})
 	return err
+}
+
+func scanVersion(from pgx.CollectableRow) (v version, err error) {
+	err = from.Scan(&v.seq, &v.xmin)
+	return v, err
+}
+
+// lockSettled locks and returns the published and the rejected rows, except those that the application has changed since
+// they were read, or is holding. skipped reports whether there are such rows. They stay pending for a later round.
+func (s *session) lockSettled(ctx context.Context, rows []row) (locked []row, skipped bool, err error) {
+	settled := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !r.published && r.rejected == nil })
+	if len(settled) == 0 {
+		return nil, false, nil
+	}
+	numbers := make([]int64, len(settled))
+	for i := range settled {
+		numbers[i] = settled[i].seq
+	}
+	query := fmt.Sprintf(`SELECT seq, xmin::text FROM %s WHERE seq = ANY($1::bigint[]) FOR UPDATE SKIP LOCKED`, s.table)
+	found, _ := s.conn.Query(ctx, query, numbers)
+	var v version
+	current := make(map[version]bool, len(numbers))
+	_, err = pgx.ForEachRow(found, []any{&v.seq, &v.xmin}, func() error { // includes the error of Query
+		current[v] = true
+		return nil
+	})
+	locked = slices.DeleteFunc(settled, func(r row) bool { return !current[r.version] })
+	return locked, len(locked) < len(numbers), err
 }
 
 const markSQL = `UPDATE %s SET error = $1 WHERE seq = $2`
