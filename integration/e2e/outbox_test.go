@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -30,6 +31,7 @@ func TestTheOutboxRelay(t *testing.T) {
 	t.Run("marks bad rows and continues", s.testBadRows)
 	t.Run("publishes a row that commits late", s.testLateCommit)
 	t.Run("publishes a change of a row that it has read", s.testChangedRow)
+	t.Run("repeats an unanswered row before its change", s.testUnansweredRow)
 	t.Run("reads other encodings", s.testEncodings)
 	t.Run("keeps rows while refused", s.testRefusal)
 	t.Run("passes forbidden rows and retries them in order", s.testPermissions)
@@ -135,6 +137,29 @@ func (s *outboxSite) testChangedRow(t *testing.T) {
 	postgres.Exec(t, writer, `COMMIT`)
 	r.awaitMetric("published_total", 3)
 	s.wantData(t, "latest", "1", "2", "3", "4", "5")
+}
+
+// testUnansweredRow replaces a row whose request has timed out. If that request is served later, it must be a duplicate.
+func (s *outboxSite) testUnansweredRow(t *testing.T) {
+	conn := createOutbox(t, s.db.URL, "unanswered")
+	postgres.Exec(t, conn, `INSERT INTO unanswered (topic, data) VALUES ('unanswered', '1')`)
+	var answers atomic.Bool
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.nodes[0].Client})
+	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !answers.Load() {
+			w.WriteHeader(http.StatusGatewayTimeout)
+			return
+		}
+		node.ServeHTTP(w, r)
+	}))
+	t.Cleanup(gateway.Close)
+	r := startRelay(t, gateway.URL, "--database", s.db.URL, "--table", "unanswered", "--failover-timeout", "1s")
+	r.awaitMetric("blocked_row_seq", 1)
+	postgres.Exec(t, conn, `UPDATE unanswered SET data = '2', id = DEFAULT`)
+	r.awaitMetric("errors_total", r.metric("errors_total")+1)
+	answers.Store(true)
+	r.awaitMetric("published_total", 1)
+	s.wantData(t, "unanswered", "1", "2")
 }
 
 func (s *outboxSite) testEncodings(t *testing.T) {

@@ -73,7 +73,7 @@ func (p *publisher) next(pending []*row) (batch []*row) {
 func (p *publisher) sendRows(ctx context.Context, rows []*row) (_ int, results []wire.PublishResult, _ error) {
 	events := make([]client.Event, len(rows))
 	for i, r := range rows {
-		events[i] = r.event
+		events[i], r.sent = r.event, true
 	}
 	stored, err := p.send(ctx, events)
 	for i := range stored {

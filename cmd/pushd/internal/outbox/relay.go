@@ -29,6 +29,7 @@ type Relay struct {
 	options      Options
 	metrics      metrics
 	publisher    publisher
+	unanswered   unanswered
 	session      *session  // nil while disconnected
 	started      bool      // a round has begun, so the database settings are valid
 	rejectedAt   time.Time // of the first login in a series of rejected ones
@@ -41,7 +42,9 @@ type Relay struct {
 
 // New returns a relay, which connects when it runs.
 func New(o Options) *Relay {
-	return &Relay{options: o, publisher: publisher{send: o.Publish, size: protocol.MaxBatchEvents}, sweep: scan{sweeps: true}}
+	return &Relay{
+		options: o, publisher: publisher{send: o.Publish, size: protocol.MaxBatchEvents}, unanswered: unanswered{}, sweep: scan{sweeps: true},
+	}
 }
 
 // Run relays until ctx ends, and finishes the round in progress. It returns an error only if the database rejects the
@@ -166,9 +169,12 @@ func (r *Relay) round(ctx context.Context, s *scan) (more bool, err error) {
 	if !s.sweeps {
 		r.metrics.oldest.Store(&b.oldest)
 	}
+	r.unanswered.restore(rows)
 	unpublished := r.publisher.publish(publishing, rows)
+	r.unanswered.record(rows)
 	contended := !b.locked && !b.oldest.IsZero()
 	if !s.sweeps && !contended {
+		r.unanswered.prune(rows, b.more)
 		unpublished = cmp.Or(unpublished, firstDenial(rows))
 		r.metrics.setBlocked(unpublished)
 	}

@@ -19,6 +19,7 @@ type version struct {
 type row struct {
 	version
 	event     client.Event
+	sent      bool
 	published bool
 	rejected  *protocol.Error // why it can never be published
 	denied    *protocol.Error // why its topic waits: for a permission, or for room in its backlog
