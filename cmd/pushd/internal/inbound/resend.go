@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -43,6 +44,9 @@ func (s *Service) store(ctx context.Context, to api.Publisher, from *Source, ori
 			return result.Published, result.Err
 		}
 		found, err := s.compare(ctx, &e, &result.Published, uniqueID)
+		if err == nil && found == removedEvent && !uniqueID && resends == 0 {
+			found, err = matchRemoved(ctx, to, from.withBodyInID(original))
+		}
 		switch {
 		case err != nil || found == sameEvent:
 			return result.Published, err
@@ -90,6 +94,17 @@ func matchStored(e, stored *protocol.Event, epoch uint64, now time.Time) match {
 		return sameEvent
 	}
 	return otherBody
+}
+
+// matchRemoved tells a resend of a removed event from a retry of another body, whose own id the partition remembers. It
+// asks with a publish that cannot be stored: ids are looked up before the expected offset and the topic's state.
+func matchRemoved(ctx context.Context, to api.Publisher, withBodyInID protocol.Event) (match, error) {
+	question := protocol.Publish{Event: protocol.Event{Topic: withBodyInID.Topic, ID: withBodyInID.ID}, IfMatch: new(uint64(math.MaxInt64))}
+	err := to.PublishBatch(ctx, []protocol.Publish{question})[0].Err
+	if code := protocol.CodeOf(err); code == protocol.OffsetMismatch || code == protocol.BacklogFull || code == protocol.TopicEnded {
+		return removedEvent, nil
+	}
+	return otherBody, err
 }
 
 // withBodyInID returns the event with the hash of its body appended to its id.

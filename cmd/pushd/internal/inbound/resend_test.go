@@ -37,6 +37,8 @@ func (t *topic) PublishBatch(_ context.Context, list []protocol.Publish) []broke
 		return []broker.Result{{Published: protocol.Published{ID: e.ID, Offset: uint64(i + 1), Duplicate: true}}}
 	case t.refusal != nil:
 		return []broker.Result{{Err: t.refusal}}
+	case list[0].IfMatch != nil && *list[0].IfMatch != uint64(len(t.events)):
+		return []broker.Result{{Err: protocol.OffsetMismatch.Errorf("another offset")}}
 	}
 	t.events = append(t.events, e)
 	return []broker.Result{{Published: protocol.Published{ID: e.ID, Offset: uint64(len(t.events))}}}
@@ -86,6 +88,20 @@ func TestEachBodyWithARepeatedIDIsStoredOnce(t *testing.T) {
 	}
 	if len(to.events) != 3 || len(ids) != 3 || to.events[0].ID != "token/7" {
 		t.Errorf("got %d events with the ids %v, want three, the first with token/7", len(to.events), ids)
+	}
+}
+
+func TestASecondBodyKeepsItsIDAfterTheFirstIsRemoved(t *testing.T) {
+	f, to := newFixture(t, newSecret), &topic{}
+	to.wantDelivery(t, f, "one", false)
+	to.wantDelivery(t, f, "two", false)
+	to.removed = 1
+	to.wantDelivery(t, f, "two", true)
+	to.removed = 2
+	to.wantDelivery(t, f, "two", false)
+	to.wantDelivery(t, f, "one", false)
+	if len(to.events) != 4 || to.events[2].ID != to.events[1].ID || to.events[3].ID != "token/7" {
+		t.Errorf("got %+v, want each resend with the id of its original", to.events)
 	}
 }
 
