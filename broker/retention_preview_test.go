@@ -62,7 +62,7 @@ func TestAPreviewAddsUpAllPartitionsByPolicyOnEveryKindOfNode(t *testing.T) {
 		for i := range 2 * many {
 			batch = append(batch, protocol.Publish{Event: protocol.Event{Topic: fmt.Sprint("t.", i/2, ".logs.a")}})
 		}
-		for _, topic := range strings.Fields("t.beta.logs.a t.beta.logs.a t.beta.logs.a t.beta.docs.a t.beta.docs.a u u") {
+		for topic := range strings.FieldsSeq("t.beta.logs.a t.beta.logs.a t.beta.logs.a t.beta.docs.a t.beta.docs.a u u") {
 			batch = append(batch, protocol.Publish{Event: protocol.Event{Topic: topic}})
 		}
 		for part := range slices.Chunk(batch, 1000) {

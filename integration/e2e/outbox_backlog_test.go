@@ -25,7 +25,7 @@ func (s *outboxSite) testFullTopic(t *testing.T) {
 	}
 
 	postgres.Exec(t, conn, `DELETE FROM backlogged WHERE seq > 100`)
-	node.Put("/v1/policies/full.jobs", `{"when_full":"reject"}`)
+	node.Put("/v1/policies/full.jobs", `{"max_events":"default"}`)
 	r.awaitMetric("published_total", 104)
 	s.wantData(t, "full.jobs", postgres.QueryValue[[]string](t, conn, `SELECT array(SELECT generate_series(1, 100)::text)`)...)
 	node.Change(http.MethodDelete, "/v1/consumers/full", "")

@@ -29,9 +29,10 @@ type loss struct {
 	Unfinished uint64                  `json:"unfinished,omitempty"` // of Events; counted only for a change of policies
 	From       []protocol.PolicyEvents `json:"from,omitempty"`       // the policies that keep the events until such a change
 
-	first  string  // the first of the topics
-	err    error   // why the count is incomplete
-	behind holders // that may not have finished some of the events
+	first       string  // the first of the topics
+	err         error   // why the count is incomplete
+	behind      holders // that may not have finished some of the events
+	withLetters holders // that may have dead letters of the topic
 }
 
 func dryRunFlag() cli.Flag {

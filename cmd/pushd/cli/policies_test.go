@@ -99,7 +99,7 @@ func TestARaisedLimitDropsJobsOnlyIfItsPolicySaysSo(t *testing.T) {
 
 func TestConcurrentRequestsKeepEachOthersLimits(t *testing.T) {
 	u := newPolicyUser(t)
-	for _, pattern := range strings.Fields("a b c d e") {
+	for pattern := range strings.FieldsSeq("a b c d e") {
 		var requests sync.WaitGroup
 		for _, p := range []protocol.Policy{{MaxAge: "720h"}, {MaxEvents: 1e6}, {MaxBytes: 1e9}} {
 			p.Pattern = pattern

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -85,7 +86,11 @@ func removeTopic(c *cli.Context, cl *client.Client, p *printer) error {
 	case lost.err != nil && code != protocol.NoSuchTopic && !c.Bool("force"):
 		return fmt.Errorf("nothing was deleted, because the events could not be counted; --force continues without a count: %w", lost.err)
 	}
-	if err := announce(c, "Delete the topic?", risk); err != nil {
+	var letters string // they can outlive all events of the topic
+	if len(lost.withLetters) > 0 {
+		letters = fmt.Sprintf("this erases any dead letters that %s has of %s", lost.withLetters, name)
+	}
+	if err := announce(c, "Delete the topic?", risk, letters); err != nil {
 		return err
 	}
 	if c.Bool("dry-run") {
@@ -114,10 +119,11 @@ func topicLoss(c *cli.Context, cl *client.Client, name string) loss {
 	} else if lost.Scheduled > 0 {
 		lost.err = nil // pending events do not create their topic
 	}
+	found, _ := findHolders(c.Context, cl, name)
 	if lost.Events > 0 {
-		found, _ := findHolders(c.Context, cl, name)
 		lost.behind = found.behind(name)
 	}
+	lost.withLetters = slices.DeleteFunc(slices.Clone(found), func(h holder) bool { return !h.mayHaveLetters })
 	return lost
 }
 
