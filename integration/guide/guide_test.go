@@ -210,10 +210,14 @@ func (p *guidePage) run() {
 	}
 }
 
+// removedNames matches the section of a release's notes that lists what no longer exists.
+var removedNames = regexp.MustCompile(`(?s)\n### Removed names\n.*?\n## `)
+
 // wantMetrics checks that the metrics that the page names are there.
 func (p *guidePage) wantMetrics() {
-	names := harness.MetricName.FindAllStringSubmatch(strings.ReplaceAll(p.text, "`pushd_token`", ""), -1) // a cookie
-	if names == nil || p.file == harness.OutboxGuide {                                                     // TestTheOutboxRelay checks that page against a relay
+	text := strings.ReplaceAll(p.text, "`pushd_token`", "") // a cookie
+	names := harness.MetricName.FindAllStringSubmatch(removedNames.ReplaceAllString(text, ""), -1)
+	if names == nil || p.file == harness.OutboxGuide { // TestTheOutboxRelay checks that page against a relay
 		return
 	}
 	p.shell(p.file, "pushctl publish metrics 1\npushctl subscribe metrics --after earliest --count 1", false) // some metrics begin with their first value
